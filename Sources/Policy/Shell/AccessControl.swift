@@ -20,9 +20,11 @@ package final class AccessControl: Authenticator, Authoriser {
         /// `loadedBans`, plus the bans of the last reload if that failed on another file.
         var bans: BanTable
         var warnings: [String]
+        var external: ExternalAccess
 
         init(_ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator) {
-            authenticator = AccessControl.authenticator(configuration, passwords)
+            authenticator = AccessControl.authenticator(configuration, passwords, files.external)
+            external = files.external
             if let rules = files.rules {
                 authoriser = FileAuthoriser(rules)
             } else {
@@ -43,13 +45,18 @@ package final class AccessControl: Authenticator, Authoriser {
         var passwords: PasswordTable
         var bans: BanTable
 
-        init(_ configuration: Configuration) throws(PolicyFileError) {
+        var external: ExternalAccess
+
+        init(_ configuration: Configuration, _ loader: ExternalAccess.Loader?)
+            throws(PolicyFileError)
+        {
             let options = configuration.authorisation
             rules =
                 options.file.isEmpty
                 ? nil : try PolicyFiles.rules(options.file, format: options.format)
             passwords = try AccessControl.passwords(configuration.authentication)
             bans = try AccessControl.bans(configuration.authentication)
+            external = try ExternalAccess.load(configuration, with: loader)
         }
     }
 
@@ -60,18 +67,21 @@ package final class AccessControl: Authenticator, Authoriser {
     private let pool: BlockingPool
     /// Shared across reloads, because it caches verified passwords.
     private let passwords: PasswordAuthenticator
+    private let loadExternal: ExternalAccess.Loader?
     private let wallTime: @Sendable () -> WallTime
     /// The epoch, which is incremented on every change of the rules.
     private let published = AtomicCells(count: 1)
 
     /// `random` returns the requested number of unpredictable bytes.
     package init(
-        _ configuration: Configuration, wallTime: @escaping @Sendable () -> WallTime,
+        _ configuration: Configuration, external: ExternalAccess.Loader? = nil,
+        wallTime: @escaping @Sendable () -> WallTime,
         random: @escaping @Sendable (Int) -> [UInt8]
     ) throws(PolicyFileError) {
         self.wallTime = wallTime
         let authentication = configuration.authentication
-        let files = try Files(configuration)
+        loadExternal = external
+        let files = try Files(configuration, loadExternal)
         pool = BlockingPool(
             threadCount: authentication.hashThreads, queueLimit: authentication.hashQueue)
         passwords = PasswordAuthenticator(
@@ -91,7 +101,7 @@ package final class AccessControl: Authenticator, Authoriser {
         tenants.replace { Self.table(configuration.tenancy, $0) }
         let files: Files
         do {
-            files = try Files(configuration)
+            files = try Files(configuration, loadExternal)
         } catch {
             applyRevocations(configuration.authentication)
             throw error
@@ -136,16 +146,19 @@ package final class AccessControl: Authenticator, Authoriser {
 
     package func permissions(for client: ClientIdentity) -> Permissions {
         if bans(client) { return .compiled(Self.banned) }
-        let (authoriser, options) = parts.withLock { ($0.authoriser, $0.options) }
+        let (authoriser, options, external) = parts.withLock {
+            ($0.authoriser, $0.options, $0.external)
+        }
         guard isLoginValid(client, options) else { return .compiled(Self.revoked) }
-        return authoriser.permissions(for: client)
+        return external.restrict(authoriser.permissions(for: client), of: client)
     }
 
     package func judge(
         _ action: AccessAction, of client: ClientIdentity,
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
-        parts.withLock { $0.authoriser }.judge(action, of: client, completion)
+        parts.withLock { $0.external.authoriser ?? $0.authoriser }
+            .judge(action, of: client, completion)
     }
 
     // MARK: Revocation and bans
@@ -171,6 +184,7 @@ package final class AccessControl: Authenticator, Authoriser {
         switch client.login?.method ?? .anonymous {
         case .password(let fingerprint):
             passwords.fingerprint(of: client.loginName) == fingerprint
+        case .external(let grant): parts.withLock { $0.external.sources.contains(grant.source) }
         case .certificate: options.order.contains(.certificate)
         case .anonymous:
             // An unverified user name counts only if anonymous is the only method.
@@ -203,7 +217,8 @@ package final class AccessControl: Authenticator, Authoriser {
     }
 
     private static func authenticator(
-        _ configuration: Configuration, _ passwords: PasswordAuthenticator
+        _ configuration: Configuration, _ passwords: PasswordAuthenticator,
+        _ external: ExternalAccess
     ) -> any Authenticator {
         let options = configuration.authentication
         let rule = configuration.tenancy.rule
@@ -211,6 +226,8 @@ package final class AccessControl: Authenticator, Authoriser {
             options.order.map { method -> any Authenticator in
                 switch method {
                 case .password: passwords
+                case .jwt: external.jwt ?? AuthenticatorChain([])
+                case .http: external.http ?? AuthenticatorChain([])
                 case .certificate:
                     CertificateAuthenticator(field: options.certificateUser, rule: rule)
                 case .anonymous:

@@ -5,7 +5,8 @@ final class AccessState {
     /// Nil if no rules are evaluated locally, because everything is allowed or the authorizer is
     /// queried for each action.
     let permissions: CompiledPermissions?
-    /// Whether the authorizer is queried for every action.
+    /// Whether the authorizer is queried for every action. If there are `permissions` too, it is
+    /// queried only for actions that they allow, and never for a delivery or a will that is due.
     let isAsked: Bool
     let identity: ClientIdentity
     /// The name that `%u` stands for.

@@ -16,6 +16,7 @@ struct AuthorizationTracker {
     /// True while sessions from `nextCell` on still have the permissions of older rules.
     private(set) var isReauthorizing = false
     private var nextCell = 0
+    var expiries = LoginExpiryTimers()
 
     init(rulesEpoch: UInt64) { self.rulesEpoch = rulesEpoch }
 

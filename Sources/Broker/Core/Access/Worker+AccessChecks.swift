@@ -85,7 +85,15 @@ extension Worker {
 
     /// Asks the authorizer whether the client may connect. Calls `admitted` if it may.
     func queryConnectPermission(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        let authorization = ask([.connect], .connect, session, index)
+        var actions = [AccessAction.connect]
+        // A callback cannot be asked when the will is due, because that check cannot wait.
+        if session.pointee.access?.permissions != nil,
+            let will = session.pointee.cold?.connect?.will, permitsWill(will, session)
+        {
+            let topic = String(decoding: will.topic, as: UTF8.self)
+            actions.append(.publish(topic: topic, qos: will.qos.rawValue, retain: will.retain))
+        }
+        let authorization = ask(actions, .connect, session, index)
         if authorization.waiting == 0 {
             connectAuthorizationCompleted(authorization, session, index)
         }
@@ -96,8 +104,26 @@ extension Worker {
         _ index: Int32
     ) {
         guard session.pointee.phase == .authenticating else { return }
-        let verdict = authorization.verdicts.first.flatMap { $0 } ?? .failed(reason: "no response")
-        switch settled(verdict, session) {
+        let verdicts = authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
+        var verdict = settled(verdicts[0], session)
+        // The scan after a change of rules skips a client that waits for its verdict.
+        if !loadPermissions(identity(session), session) {
+            verdict = .denied(reason: "the rules have changed")
+        }
+        if case .allowed = verdict, let will = session.pointee.cold?.connect?.will,
+            session.pointee.access?.permissions != nil
+        {
+            // Without a second verdict, the rules denied the will when the callback was asked.
+            let willVerdict = verdicts.count > 1 ? verdicts[1] : .denied(reason: "by the rules")
+            switch settled(willVerdict, session) {
+            case .allowed: break
+            case .denied:
+                refuseWill(will, session)
+                session.pointee.cold?.connect?.will = nil
+            case .failed: verdict = willVerdict
+            }
+        }
+        switch verdict {
         case .allowed: admitted(session, index)
         case .denied:
             refuseConnect(session, index, .notAuthorized, .channel(.notAuthorizedClient))

@@ -23,7 +23,8 @@ extension Worker {
             session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
             return true
         case .compiled(let permissions):
-            session.pointee.access = state(permissions, false, identity, session)
+            session.pointee.access = state(
+                permissions, permissions.needsCallback, identity, session)
             return permissions.allowsConnect
         case .ask:
             session.pointee.access = state(nil, true, identity, session)
@@ -99,15 +100,15 @@ extension Worker {
         guard isUpToDate(session, index) else { return .notAuthorized }
         guard let access = session.pointee.access else { return nil }
         let name = UnsafeRawBufferPointer(rebasing: topic[2...])
-        if access.isAsked { return queryPublishPermission(name, packet, session, index) }
-        guard let permissions = access.permissions, !permissions.allowsEveryPublish else {
-            return nil
+        if let permissions = access.permissions, !permissions.allowsEveryPublish {
+            let isAllowed = withIdentity(access, session) {
+                permissions.allowsPublish(
+                    RawSpan(_unsafeBytes: name), qos: packet.qos.rawValue, retain: packet.retain,
+                    $0)
+            }
+            guard isAllowed else { return .notAuthorized }
         }
-        let isAllowed = withIdentity(access, session) {
-            permissions.allowsPublish(
-                RawSpan(_unsafeBytes: name), qos: packet.qos.rawValue, retain: packet.retain, $0)
-        }
-        return isAllowed ? nil : .notAuthorized
+        return access.isAsked ? queryPublishPermission(name, packet, session, index) : nil
     }
 
     /// Whether a denied PUBLISH is dropped without closing the connection, as mosquitto does.
@@ -159,26 +160,38 @@ extension Worker {
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
         else { return true }
-        if access.isAsked { return authorizeDeliveryNow(message.topicText, qos, access, session) }
-        guard let permissions = access.permissions else { return true }
+        guard let permissions = access.permissions else {
+            return !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
+        }
         let topic = RawSpan(_unsafeBytes: message.topicName)
         return withIdentity(access, session) {
             permissions.allowsReceive(topic, qos: qos.rawValue, $0)
         }
     }
 
-    /// Whether the client's will may be published. Checked when the will is due.
+    /// Whether the client's will may be published. Checked at CONNECT and when it is due.
     func permitsWill(
         _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         guard let access = session.pointee.access else { return true }
-        if access.isAsked { return authorizeWillNow(will, access, session) }
-        guard let permissions = access.permissions else { return true }
+        guard let permissions = access.permissions else {
+            return !access.isAsked || authorizeWillNow(will, access, session)
+        }
         return will.topic.withRawSpan { topic in
             withIdentity(access, session) {
                 permissions.allowsPublish(topic, qos: will.qos.rawValue, retain: will.retain, $0)
             }
         }
+    }
+
+    /// Drops the will of a connecting client if the rules deny it. A will that reaches the inbox is
+    /// published without another check if this node dies.
+    func dropDeniedWill(_ session: UnsafeMutablePointer<Session>) {
+        guard session.pointee.access?.permissions != nil, let will = session.pointee.cold?.will,
+            !permitsWill(will, session)
+        else { return }
+        refuseWill(will, session)
+        session.pointee.cold?.will = nil
     }
 
     // MARK: Rule changes
@@ -211,7 +224,10 @@ extension Worker {
             disconnectUnauthorized(session, index)
             return
         }
-        if session.pointee.access?.isAsked == true { askAgain(session, index) }
+        // A callback is not asked again, because every ban would send it one request per client.
+        if let access = session.pointee.access, access.isAsked, access.permissions == nil {
+            askAgain(session, index)
+        }
         // Send messages that were held back while earlier rules did not allow the client to be
         // connected.
         if session.pointee.phase == .live { sendQueued(session, index) }

@@ -109,7 +109,8 @@ extension Worker {
             default: "authentication.order"  // foreign enum: any code of an authenticator
             }
         refuseConnect(
-            session, index, code, .channel(event), because: EventCause(refusal.text, option))
+            session, index, code, .channel(event),
+            because: EventCause(refusal.text, refusal.option ?? option))
     }
 
     /// Handles AUTH from the client: the next step of an exchange, or the start of a

@@ -162,6 +162,7 @@ extension Worker {
         }
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
+        authorizations.expiries.cancel(index, &timers)
         output.stopWatching(session)
         if !largePackets.isEmpty { largePackets.remove(ref(session, index)) }
         endDelays(session, index)
@@ -275,7 +276,7 @@ extension Worker {
     }
 
     /// Reports and drops a will that its client is no longer authorized to publish.
-    private func refuseWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
+    func refuseWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
         report(.pubActionDisallow, session) {

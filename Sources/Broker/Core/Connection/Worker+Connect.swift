@@ -261,6 +261,7 @@ extension Worker {
         cold.hasAssignedID = packet.clientID.isEmpty
         cold.expirySeconds = expirySeconds(of: packet, settings)
         cold.will = keptWill(packet.will, session)
+        dropDeniedWill(session)
         cold.authenticationMethod = packet.properties.authenticationMethod
         let isStored = cold.expirySeconds > 0
         session.pointee.agreed.clientReceiveMaximum = packet.properties.receiveMaximum
@@ -396,6 +397,7 @@ extension Worker {
             return
         }
         armKeepAlive(session, index)
+        armLoginExpiry(session, index)
         report(.clientConnected, session) {
             .connection(
                 .clientConnected(

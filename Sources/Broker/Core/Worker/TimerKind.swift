@@ -14,6 +14,8 @@ enum TimerKind: UInt32 {
     case groupCredit = 7
     /// Rejects publishes that are still waiting for the route lease.
     case routeLease = 8
+    /// The token or grant with which a client logged in may have expired.
+    case loginExpiry = 9
     /// A connection's inbound or outbound bandwidth limit may have tokens again.
     case input = 10
     case output = 11

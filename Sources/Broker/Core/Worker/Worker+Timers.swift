@@ -57,6 +57,8 @@ extension Worker {
         switch TimerKind(rawValue: due.kind) {
         case .outbox: retryOutboxes()
         case .access: authorizationTimedOut(due.token)
+        case .loginExpiry:
+            withSession(sessionRef(ofToken: due.token)) { loginExpiryTimerFired($0, $1) }
         case .overload: overloadTimerFired()
         case .retry: retryAll()
         case .groupCredit:

@@ -94,10 +94,18 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     /// An MQTT 5 reason code. MQTT 3.x clients receive the closest return code.
     public var reasonCode: UInt8
     public var text: String
+    /// The option that the log names as the cause, if it is not the usual one for `reasonCode`.
+    package var option: String?
 
     public init(reasonCode: UInt8, text: String) {
         self.reasonCode = reasonCode
         self.text = text
+    }
+
+    package func naming(option: String) -> Self {
+        var refusal = self
+        refusal.option = option
+        return refusal
     }
 
     public static func badUserOrPassword(_ text: String) -> Self {

@@ -5,6 +5,8 @@ package struct Login: Equatable, Sendable {
     package enum Method: Equatable, Sendable {
         case anonymous
         case certificate
+        /// A token or an authentication callback.
+        case external(LoginGrant)
         /// `fingerprint` identifies the password entry; it changes when the entry does.
         case password(fingerprint: UInt64)
     }

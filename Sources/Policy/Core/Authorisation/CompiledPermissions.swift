@@ -22,23 +22,72 @@ public final class CompiledPermissions: Sendable {
     /// The cause that is logged when a connected client loses the permission to connect.
     package let disconnectCause: EventCause
 
+    /// Whether the authorizer must also allow each connect, publish and subscribe.
+    package let needsCallback: Bool
+    /// The operator's rules, if these are the rules of a `LoginGrant`. Both must allow an action.
+    private let outer: CompiledPermissions?
+    /// The placeholders that a grant's rules may substitute. An `AccessIdentity` is built for the
+    /// format of `outer`, and mosquitto's format substitutes names that Apus's does not.
+    private let safeMask: UInt8
+
     package static let deniedByRule = EventCause(
         "a rule denies this client the permission to connect", "authorisation.file")
 
-    package init(
+    package convenience init(
         _ rules: [AccessRule], isDefaultAllow: Bool, format: AccessFormat = .apus,
         disconnectCause: EventCause = deniedByRule
     ) {
+        self.init(
+            rules, isDefaultAllow, format, disconnectCause, outer: nil, safeMask: .max,
+            needsCallback: false)
+    }
+
+    /// Allows what both `outer` and the rules of a grant allow. Nil allows everything.
+    convenience init(
+        _ grant: AccessTable?, of client: ClientIdentity, within outer: CompiledPermissions?,
+        needsCallback: Bool
+    ) {
+        let format = outer?.format ?? .apus
+        let safeMask = client.withAccessIdentity(format: format) {
+            AccessIdentity.safeMask(
+                client: $0.client, user: $0.user, tenant: $0.tenant, format: .apus)
+        }
+        let rules = grant.map { table in table.numbers(for: client).map { table.rules[$0] } }
+        self.init(
+            rules ?? [], grant?.isDefaultAllow ?? true, format, Self.deniedByRule, outer: outer,
+            safeMask: safeMask, needsCallback: needsCallback)
+    }
+
+    private init(
+        _ rules: [AccessRule], _ isDefaultAllow: Bool, _ format: AccessFormat,
+        _ disconnectCause: EventCause, outer: CompiledPermissions?, safeMask: UInt8,
+        needsCallback: Bool
+    ) {
+        self.outer = outer
+        self.safeMask = safeMask
+        self.needsCallback = needsCallback
         self.format = format
         self.disconnectCause = disconnectCause
         let publishRules = rules.filter { $0.actions.contains(.publish) }
         subscribeRules = rules.filter { $0.actions.contains(.subscribe) }
-        publishRows = AccessRows(publishRules, deniesDollarTopics: format == .apus)
+        publishRows = AccessRows(publishRules, deniesDollarTopics: format == .apus || outer != nil)
         receiveRows = AccessRows(subscribeRules.map(\.forDeliveries))
         self.isDefaultAllow = isDefaultAllow
-        allowsConnect = rules.first { $0.actions.contains(.connect) }?.isAllowing ?? true
-        allowsEveryPublish = isDefaultAllow && publishRules.allSatisfy(\.isAllowing)
-        allowsEveryReceive = isDefaultAllow && subscribeRules.allSatisfy(\.isAllowing)
+        allowsConnect =
+            (rules.first { $0.actions.contains(.connect) }?.isAllowing ?? true)
+            && (outer?.allowsConnect ?? true)
+        allowsEveryPublish =
+            isDefaultAllow && publishRules.allSatisfy(\.isAllowing)
+            && (outer?.allowsEveryPublish ?? true)
+        allowsEveryReceive =
+            isDefaultAllow && subscribeRules.allSatisfy(\.isAllowing)
+            && (outer?.allowsEveryReceive ?? true)
+    }
+
+    private func masked(_ client: borrowing AccessIdentity) -> AccessIdentity {
+        AccessIdentity(
+            client: client.client, user: client.user, tenant: client.tenant,
+            safe: client.safe & safeMask)
     }
 
     /// Returns whether the client may publish to this topic.
@@ -47,6 +96,10 @@ public final class CompiledPermissions: Sendable {
     ) -> Bool {
         if allowsEveryPublish { return true }
         let kind = 1 << (qos &+ (retain ? 3 : 0)) as UInt8
+        if let outer {
+            return (publishRows.verdict(topic, kind: kind, masked(client)) ?? isDefaultAllow)
+                && outer.allowsPublish(topic, qos: qos, retain: retain, client)
+        }
         return publishRows.verdict(topic, kind: kind, client) ?? isDefaultAllow
     }
 
@@ -55,7 +108,11 @@ public final class CompiledPermissions: Sendable {
     package func allowsReceive(
         _ topic: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool {
-        receiveRows.verdict(topic, kind: 1 << qos, client) ?? isDefaultAllow
+        if let outer {
+            return (receiveRows.verdict(topic, kind: 1 << qos, masked(client)) ?? isDefaultAllow)
+                && outer.allowsReceive(topic, qos: qos, client)
+        }
+        return receiveRows.verdict(topic, kind: 1 << qos, client) ?? isDefaultAllow
     }
 
     /// Authorizes a subscription. `filter` excludes the `$share` prefix and the group name.
@@ -66,6 +123,13 @@ public final class CompiledPermissions: Sendable {
     package func authorizeSubscribe(
         _ filter: RawSpan, qos: UInt8, isShared: Bool = false, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
+        if let outer {
+            let own = authorizeWholeFilter(filter, qos: qos, masked(client))
+            guard case .allowed(let isPartlyDenied) = own else { return own }
+            let other = outer.authorizeSubscribe(filter, qos: qos, isShared: isShared, client)
+            guard case .allowed(let needsDeliveryCheck) = other else { return other }
+            return .allowed(needsDeliveryCheck: isPartlyDenied || needsDeliveryCheck)
+        }
         let verdict = authorizeWholeFilter(filter, qos: qos, client)
         guard format == .mosquitto, case .denied = verdict else { return verdict }
         return isShared && !mayDeliver(filter, client)

@@ -9,16 +9,22 @@ package enum AccessSummary {
             switch method {
             case .password: "password (\(authentication.passwordFile))"
             case .certificate: "certificate"
+            case .jwt: "jwt"
+            case .http: "http"
             case .anonymous: "anonymous (\(authentication.anonymous.rawValue))"
             }
         }
         let bans = authentication.banFile.isEmpty ? "" : "; bans in \(authentication.banFile)"
         let rules = configuration.authorisation
+        let hasCallback = !rules.http.url.isEmpty
         return [
             "authentication: " + methods.joined(separator: ", ") + bans,
             rules.file.isEmpty
-                ? "authorisation: none; every client may use every topic of its tenant"
-                : "authorisation: rules in \(rules.file) (\(rules.format.rawValue) format)",
+                ? hasCallback
+                    ? "authorisation: HTTP callback"
+                    : "authorisation: none; every client may use every topic of its tenant"
+                : "authorisation: rules in \(rules.file) (\(rules.format.rawValue) format)"
+                    + (hasCallback ? " and HTTP callback" : ""),
         ]
     }
 
@@ -30,7 +36,7 @@ package enum AccessSummary {
                 admission(listener, configuration.authentication), unusedTLS(listener),
                 proxiedAPI(listener, configuration.admin),
             ].compactMap { $0 }
-        }
+        } + ExternalAccessRules.warnings(configuration)
     }
 
     private static func admission(
@@ -45,6 +51,7 @@ package enum AccessSummary {
             return "anyone who reaches listener \(listener.name) may connect without a password "
                 + "(authentication.anonymous: everywhere)"
         }
+        if order.contains(.jwt) || order.contains(.http) { return nil }
         let asksCertificate = listener.kind.usesTLS && listener.clientCertificate != .none
         if order.contains(.password) || (order.contains(.certificate) && asksCertificate)
             || (order.contains(.anonymous) && !isPublic)

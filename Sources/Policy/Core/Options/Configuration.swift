@@ -14,6 +14,8 @@ package struct Configuration: Equatable, Sendable {
     package enum AuthenticationMethod: String, CaseIterable, Sendable {
         case password
         case certificate
+        case jwt
+        case http
         case anonymous
     }
 
@@ -137,6 +139,8 @@ package struct Configuration: Equatable, Sendable {
         package var certificateUser = CertificateUserField.commonName
         package var hashThreads = 2
         package var hashQueue = 1_024
+        package var jwt = JWTConfiguration()
+        package var http = CallbackConfiguration()
     }
 
     /// Authorization options.
@@ -144,6 +148,7 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the rule file. If empty, everything is allowed.
         package var file = ""
         package var format = AccessFormat.apus
+        package var http = CallbackConfiguration()
     }
 
     /// The configured tenants, and how a client's tenant is determined.

@@ -331,6 +331,11 @@ extension ConfigurationDecoder {
         warnIfCleared(
             "authorisation.file", configuration.authorisation.file, "everything is allowed")
         warnIfCleared("authentication.banFile", authentication.banFile, "no client is banned")
+        warnIfCleared(
+            "authorisation.http.url", configuration.authorisation.http.url, "no callback is asked")
+        for (option, problem) in ExternalAccessRules.problems(configuration) {
+            fail(origin(option), problem)
+        }
         checkTenants(configuration.tenancy)
         checkKeys(configuration)
         for (option, problem) in ClusterRules.problems(configuration) {

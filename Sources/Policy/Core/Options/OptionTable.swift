@@ -109,9 +109,14 @@ package enum OptionTable {
     ]
 
     private static let accessRows: [OptionRow<Configuration>] = [
+        authenticationRows, JWTConfiguration.rows, CallbackConfiguration.authenticationRows,
+        authorisationRows, CallbackConfiguration.authorisationRows, tenancyRows,
+    ].flatMap { $0 }
+
+    private static let authenticationRows: [OptionRow<Configuration>] = [
         .list(
             "authentication.order", \.authentication.order,
-            "password, certificate, anonymous", .reload,
+            "password, certificate, jwt, http, anonymous", .reload,
             "Authentication methods in the order in which they are tried. The first one that "
                 + "handles the client's kind of credentials decides.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
@@ -135,6 +140,9 @@ package enum OptionTable {
             "authentication.hashQueue", \.authentication.hashQueue, 1...1_000_000, .restart,
             "Maximum number of passwords waiting for verification. Further clients get Server "
                 + "busy."),
+    ]
+
+    private static let authorisationRows: [OptionRow<Configuration>] = [
         .text(
             "authorisation.file", \.authorisation.file, "a path", .reload,
             "File of access rules (ACL). Without it, everything is allowed."),
@@ -142,6 +150,9 @@ package enum OptionTable {
             "authorisation.format", \.authorisation.format, .reload,
             "Format of `authorisation.file`. `mosquitto` reads an `acl_file` with mosquitto's "
                 + "semantics."),
+    ]
+
+    private static let tenancyRows: [OptionRow<Configuration>] = [
         .flag(
             "tenancy.fromUsername", \.tenancy.fromUsername, .reload,
             "Take the tenant from user names of the form `tenant/user`. With "

@@ -1,0 +1,52 @@
+/// The checks of the JWT and callback options that involve several options.
+enum ExternalAccessRules {
+    /// Returns each error with the option whose origin it is reported at.
+    static func problems(_ configuration: Configuration) -> [(option: String, problem: String)] {
+        let options = configuration.authentication
+        var problems: [(option: String, problem: String)] = []
+        func require(_ holds: Bool, _ problem: String) {
+            if !holds { problems.append(("authentication.order", problem)) }
+        }
+        if options.order.contains(.jwt) {
+            require(
+                options.jwt.hasKeys,
+                "authentication.jwt: set secretFile, publicKeyFiles or jwksURL when "
+                    + "authentication.order contains 'jwt'")
+        } else {
+            require(
+                !options.jwt.hasKeys,
+                "authentication.order: add 'jwt'; otherwise authentication.jwt is never used")
+        }
+        if options.order.contains(.http) {
+            require(
+                !options.http.url.isEmpty,
+                "authentication.http.url: is required when authentication.order contains 'http'")
+        } else {
+            require(
+                options.http.url.isEmpty,
+                "authentication.order: add 'http'; otherwise authentication.http is never used")
+        }
+        return problems
+    }
+
+    /// Warnings about options that are valid but probably unsafe.
+    static func warnings(_ configuration: Configuration) -> [String] {
+        let urls = [
+            ("authentication.jwt.jwksURL", configuration.authentication.jwt.jwksURL),
+            ("authentication.http.url", configuration.authentication.http.url),
+            ("authorisation.http.url", configuration.authorisation.http.url),
+        ]
+        return urls.filter { isPlainAndRemote($0.1) }.map {
+            "\($0.0) has no TLS, so anyone on the network path can read the requests and forge "
+                + "the responses; use https"
+        }
+    }
+
+    private static func isPlainAndRemote(_ url: String) -> Bool {
+        let url = url.lowercased()
+        let isLocal = ["localhost", "127.0.0.1", "[::1]"].contains { host in
+            [":", "/"].contains { (url + "/").hasPrefix("http://" + host + $0) }
+        }
+        return url.hasPrefix("http://") && !isLocal
+    }
+}
