@@ -43,6 +43,8 @@ package struct NodeOptions: Sendable {
         allowsRemote: false, rule: TenantRule())
     package var authoriser: (any Authoriser)?
     package var sinks: [any EventSink] = []
+    package var platformEvents = PlatformEventHub()
+    var eventPublisher: EventTopicPublisher?
     package var limits = NodeLimitStore()
     package var load = NodeLoad()
     /// Returns the process's memory use in bytes, or nil if it cannot be read now.
@@ -159,6 +161,9 @@ package final class Node {
         options.adminGateway = adminGateway
         if options.isClustered { options.sysTopics?.node = options.node }
         options.sysPublisher = options.sysTopics.map { SysTopicPublisher($0) }
+        options.platformEvents.start(node: options.node, seed: seed)
+        options.eventPublisher = EventTopicPublisher(
+            options.platformEvents, adminGateway, notice: options.notice)
         options.loops.hasClusterLoop = options.store != nil
         options.consensus.workers = options.loops.workers
         options.loops.opensLater = options.store != nil
@@ -309,6 +314,7 @@ extension NodeOptions {
         options.fanOut = fanOut
         options.balancer = balancer
         options.throttler = throttler
+        options.platformEvents = platformEvents
         options.isClustered = isClustered
         options.initialMembers = initialMembers
         options.votersMax = votersMax

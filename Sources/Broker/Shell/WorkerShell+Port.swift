@@ -124,6 +124,7 @@ extension WorkerShell {
     }
 
     func fill(_ snapshot: inout MetricsSnapshot) {
+        if loop.worker == WorkerIndex(0) { fillPlatformEvents(&snapshot) }
         let counters = loop.counters
         snapshot[.turns] = counters.turns
         snapshot[.turnNanosecondsAverage] = counters.turnAverage
@@ -141,6 +142,17 @@ extension WorkerShell {
         snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
         snapshot[.poolBytesKept] = UInt64(clamping: counters.poolKept)
         fillMemory(&snapshot)
+    }
+
+    /// These counters belong to the node, so only one loop reports them.
+    private func fillPlatformEvents(_ snapshot: inout MetricsSnapshot) {
+        let counters = options.platformEvents.counters
+        snapshot[.topicEventsPublished] = counters[.topicPublished]
+        snapshot[.topicEventsDiscarded] = counters[.topicDiscarded]
+        snapshot[.webhookEventsDelivered] = counters[.webhookDelivered]
+        snapshot[.webhookEventsDiscarded] = counters[.webhookDiscarded]
+        snapshot[.webhookEventsQueued] = counters[.webhookQueued]
+        snapshot[.webhookRequestsFailed] = counters[.webhookFailedRequests]
     }
 
     private func fillMemory(_ snapshot: inout MetricsSnapshot) {

@@ -391,6 +391,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// next start is fast. It requests only one checkpoint, because ranges that other nodes lead
     /// keep changing.
     private func finishDraining() {
+        if options.eventPublisher?.delaysShutdown(of: loop.worker, now: loop.now) == true {
+            return loop.requestTurn(by: loop.now + .milliseconds(10))
+        }
         if worker.host.leadsForOthers, loop.now < leadershipTransferDeadline {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
         }
@@ -469,7 +472,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
     }
 
     private func deliverEvents() {
+        let platformEvents = worker.takePlatformEvents()
+        options.eventPublisher?.receive(platformEvents)
         let records = worker.takeEvents()
+        guard !records.isEmpty else { return }
         for sink in options.sinks { sink.receive(records) }
     }
 
@@ -505,6 +511,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             options.notice("still stopping: waiting for \(worker.pendingDrainWork)")
         }
         for case let log as LogEventSink in options.sinks { log.writeDueSummaries() }
+        options.eventPublisher?.tick(now: loop.now)
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
         let span =

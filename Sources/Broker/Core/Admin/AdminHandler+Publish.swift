@@ -8,7 +8,8 @@ extension AdminHandler {
         guard worker.tenants.admits(publish.tenant) else {
             return respond(ticket, .refused(.tenantUnknown))
         }
-        guard !worker.isDraining else { return respond(ticket, .refused(.stopped)) }
+        // A draining node still publishes the events about the clients that it disconnects.
+        if worker.isDraining, !publish.isSystem { return respond(ticket, .refused(.stopped)) }
         guard worker.nodeLoad.pressure != .over,
             let tenant = worker.tenants.register(publish.tenant)
         else {

@@ -153,7 +153,7 @@ extension AdminMessage {
     func fault(_ settings: borrowing TenantSettings, isSystem: Bool) -> AdminFailure? {
         if !isTopic(topic, settings.topicLimits) { return .topicInvalid }
         if ReservedTopics.contains(topic), !isSystem { return .topicInvalid }
-        if Int(qos.rawValue) > settings.maximumQoS { return .qosNotSupported }
+        if Int(qos.rawValue) > settings.maximumQoS, !isSystem { return .qosNotSupported }
         if retain, !settings.retainEnabled { return .retainNotSupported }
         if payload.count > settings.packetBytesMax { return .tooLarge }
         return properties.fault(settings, payload)

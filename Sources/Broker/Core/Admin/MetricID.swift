@@ -27,6 +27,9 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case memoryBlocksUsed, memoryBlocksKept, memoryReceiveBuffers
     // The cluster.
     case toleratedFailures
+    // Events for MQTT topics and webhooks.
+    case topicEventsPublished, topicEventsDiscarded
+    case webhookEventsDelivered, webhookEventsDiscarded, webhookEventsQueued, webhookRequestsFailed
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -63,7 +66,7 @@ package struct MetricDescriptor: Sendable {
 /// The descriptors of all metrics, one each. A test checks the table against the enum.
 package enum MetricTable {
     package static let rows: [MetricDescriptor] =
-        clientRows + messageRows + rangeRows + loopRows + memoryRows
+        clientRows + messageRows + rangeRows + eventRows + loopRows + memoryRows
 
     /// The help text suffix for a metric that every node with a replica of the same range counts.
     private static let perReplicaSuffix =
@@ -189,6 +192,27 @@ package enum MetricTable {
         MetricDescriptor(
             .adminRequests, "door_requests", .counter,
             "Internal requests made by the HTTP API and the $SYS publisher."),
+    ]
+
+    private static let eventRows = [
+        MetricDescriptor(
+            .topicEventsPublished, "topic_events_published", .counter,
+            "Events published below $SYS/events."),
+        MetricDescriptor(
+            .topicEventsDiscarded, "topic_events_discarded", .counter,
+            "Events that did not reach every subscriber below $SYS/events."),
+        MetricDescriptor(
+            .webhookEventsDelivered, "webhook_events_delivered", .counter,
+            "Events that a webhook accepted, counted once for each URL."),
+        MetricDescriptor(
+            .webhookEventsDiscarded, "webhook_events_discarded", .counter,
+            "Events for a webhook that were rejected, timed out or did not fit its queue."),
+        MetricDescriptor(
+            .webhookEventsQueued, "webhook_events_queued", .gauge,
+            "Events that wait for a webhook."),
+        MetricDescriptor(
+            .webhookRequestsFailed, "webhook_requests_failed", .counter,
+            "Webhook requests without a 2xx response."),
     ]
 
     private static let loopRows = [

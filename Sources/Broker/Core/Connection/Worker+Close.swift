@@ -25,6 +25,7 @@ extension Worker {
         report(event.kind, session, because: cause, isRoutine: isHealthCheck(session, event)) {
             event
         }
+        raiseDisconnected(session, event, because: cause)
         leave(session, index)
         output.settle(session)
         port.close(session.pointee.connection, afterFlush: true)
@@ -132,6 +133,7 @@ extension Worker {
                     ? .disconnect(.clientChannelError(cause: cause.text))
                     : .channel(.channelError(cause: cause.text))
             }
+        raiseDisconnected(session, event)
         switch reason {
         case .refused(let cause): report(event.kind, session, because: cause) { event }
         case .inputLimit:
@@ -177,7 +179,7 @@ extension Worker {
         }
         let unsent = session.pointee.windows.queue.count
         if unsent > 0 {
-            events.drop(
+            countDrop(
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
             ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
@@ -289,7 +291,7 @@ extension Worker {
     func dropWill(
         _ will: WillMessage, _ reason: DropReason, _ session: UnsafeMutablePointer<Session>
     ) {
-        events.drop(reason, kind: .willDistError, session.pointee.tenant) {
+        countDrop(reason, kind: .willDistError, session.pointee.tenant) {
             record(session) {
                 .publish(
                     .willDistError(

@@ -398,6 +398,7 @@ extension Worker {
         }
         armKeepAlive(session, index)
         armLoginExpiry(session, index)
+        raiseConnected(session, cleanStart: packet.cleanStart, sessionPresent: sessionPresent)
         report(.clientConnected, session) {
             .connection(
                 .clientConnected(

@@ -394,7 +394,7 @@ extension Worker {
         // A mosquitto ACL allows broad subscriptions and filters their messages at delivery, so
         // such a drop is routine.
         let isRoutine = reason == .noSubPermission && dropsDeniedPublish(session)
-        events.drop(
+        countDrop(
             reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash,
             isRoutine: isRoutine
         ) {

@@ -280,7 +280,7 @@ extension Worker {
         let publisher = message.publisher
         let tenant = message.tenant
         let client = message.publisherHash
-        events.drop(reason, kind: .messageDropped, tenant, count: count, client: client) {
+        countDrop(reason, kind: .messageDropped, tenant, count: count, client: client) {
             let topic = String(decoding: name, as: UTF8.self)
             return record(tenant, [UInt8](publisher)) {
                 .session(.messageDropped(topic: topic, qos: qos, reason: reason))

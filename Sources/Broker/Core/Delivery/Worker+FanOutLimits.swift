@@ -52,7 +52,7 @@ extension Worker {
         let tenant = message.tenant
         let publisher = message.publisher
         let resource = ResourceType.totalPersistentFanOutBytesPerSeconds
-        events.drop(
+        countDrop(
             .resourceExhausted, kind: .outOfTenantResource, tenant, client: message.publisherHash
         ) {
             record(tenant, [UInt8](publisher), because: resource.cause) {
@@ -69,7 +69,7 @@ extension Worker {
     ) {
         let tenant = message.tenant
         let publisher = message.publisher
-        events.drop(.fanoutLimit, kind: kind, tenant, count: count, client: message.publisherHash) {
+        countDrop(.fanoutLimit, kind: kind, tenant, count: count, client: message.publisherHash) {
             let cause = EventCause(DropReason.fanoutLimit.cause.text, setting)
             return record(tenant, [UInt8](publisher), because: cause) { .dist(event()) }
         }

@@ -7,6 +7,8 @@ import Policy
 /// it. A closure that builds a record must not use the reporter. Bounded by `EventQueue.limit`.
 package struct EventReporter: ~Copyable {
     private var queue: EventQueue
+    /// This turn's events for MQTT topics and webhooks.
+    var platform = PlatformEventQueue()
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.
     private var overflowing: [SessionRef] = []
 
@@ -83,14 +85,14 @@ package struct EventReporter: ~Copyable {
     }
 
     /// The number of records that were discarded because the queue was full.
-    var discardedCount: Int { queue.overflowed }
+    var discardedCount: Int { queue.overflowed + platform.overflowed }
 
     // MARK: Handing records to the sinks
 
     /// See `EventQueue.foldRepeats`.
     mutating func foldRepeats(keepsRoutine: Bool) { queue.foldRepeats(keepsRoutine: keepsRoutine) }
 
-    var isEmpty: Bool { queue.isEmpty }
+    var isEmpty: Bool { queue.isEmpty && platform.isEmpty }
 
     /// Returns this turn's records, each with its cause and the values of the options it names.
     mutating func takeRecords(

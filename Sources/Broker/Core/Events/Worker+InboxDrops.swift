@@ -34,6 +34,7 @@ extension Worker {
             let event = SessionEvent.overflowed(isOldest: true, dropCount: Int(dropped.count))
             report(event, dropped, tenant, dropping: reason)
         case .sessionExpired:
+            raiseSessionExpired(tenant, clientID: dropped.session.clientID, user: dropped.principal)
             report(.expired(sessionID: sessionID), dropped, tenant, dropping: reason)
             report(stop, dropped, tenant, dropping: nil)
         case .sessionEnded:
@@ -64,7 +65,7 @@ extension Worker {
         guard let reason, dropped.count > 0 else {
             return events.report(event.kind, tenant, build)
         }
-        events.drop(
+        countDrop(
             reason, kind: event.kind, tenant, count: Int(dropped.count),
             client: BucketHash.hash(name), build)
     }

@@ -29,11 +29,7 @@ extension Worker {
     ) -> EventRecord {
         let slot = session.pointee.tenant
         var tenant = Int(slot.index) < tenants.count ? tenants[slot].pointee.name.text : ""
-        var subject = EventSubject(
-            user: String(decoding: session.pointee.principal, as: UTF8.self),
-            clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
-            peer: PeerName.text(session.pointee.peerAddress, session.pointee.peerPort))
-        subject.listener = port.listenerName(session.pointee.listener)
+        var subject = subject(of: session)
         // Before a client is admitted, only the unverified names from its CONNECT are known.
         if subject.clientID.isEmpty, let cold = session.pointee.cold {
             subject.clientID = String(decoding: cold.connect?.clientID ?? [], as: UTF8.self)
@@ -44,6 +40,15 @@ extension Worker {
             milliseconds: wallTime.milliseconds, tenant: tenant, subject: subject, event: event())
         record.cause = cause
         return record
+    }
+
+    func subject(of session: UnsafeMutablePointer<Session>) -> EventSubject {
+        var subject = EventSubject(
+            user: String(decoding: session.pointee.principal, as: UTF8.self),
+            clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
+            peer: PeerName.text(session.pointee.peerAddress, session.pointee.peerPort))
+        subject.listener = port.listenerName(session.pointee.listener)
+        return subject
     }
 
     /// A record for a client that may be offline or connected elsewhere, or for a shared group.

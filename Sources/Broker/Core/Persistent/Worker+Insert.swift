@@ -222,8 +222,17 @@ extension Worker {
         _ event: SessionEvent
     ) {
         let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
-        events.drop(reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name)) {
-            record(task.tenant, name) { .session(event) }
+        countDrop(
+            reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
+            isClientMessage: isPublishedByClient(task)
+        ) { record(task.tenant, name) { .session(event) } }
+    }
+
+    private func isPublishedByClient(_ task: InsertTask) -> Bool {
+        guard let tracker = task.tracker else { return false }
+        switch trackers[tracker].pointee.origin {
+        case .session, .batch, .outbox: return true
+        case .none, .group, .admin: return false
         }
     }
 

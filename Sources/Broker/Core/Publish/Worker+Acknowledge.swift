@@ -61,7 +61,7 @@ extension Worker {
     private func countRefused(_ type: PacketType, _ session: UnsafeMutablePointer<Session>) {
         let reason = DropReason.receiverRefused
         let isAtLeastOnce = type == .puback
-        events.drop(
+        countDrop(
             reason, kind: isAtLeastOnce ? .qos1Dropped : .qos2Dropped, session.pointee.tenant
         ) {
             record(session) {

@@ -321,7 +321,7 @@ extension Worker {
             packet.qos == .atMostOnce
             ? .qos0DistError : packet.qos == .atLeastOnce ? .qos1DistError : .qos2DistError
         let qos = packet.qos
-        events.drop(
+        countDrop(
             reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash
         ) {
             record(session, because: cause()) {
@@ -365,7 +365,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) {
         let topic = bytes.array(packet.topic)
-        events.drop(.publishRate, kind: .discard, session.pointee.tenant) {
+        countDrop(.publishRate, kind: .discard, session.pointee.tenant) {
             record(session) {
                 .publish(
                     .discard(

@@ -350,7 +350,7 @@ extension Worker {
         settle(task, session)
         if task.isFailing { return }
         task.isFailing = true
-        events.drop(.storeError, kind: .matchRetainError, session.pointee.tenant) {
+        countDrop(.storeError, kind: .matchRetainError, session.pointee.tenant) {
             record(session) {
                 .retain(
                     .matchRetainError(

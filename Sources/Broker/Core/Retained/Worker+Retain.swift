@@ -182,7 +182,7 @@ extension Worker {
         let isRefused = reason != .storeError
         let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
         let cause = reason == .retainRefused ? task.exhausted?.cause : nil
-        events.drop(reason, kind: kind, task.tenant, client: message.publisherHash) {
+        countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
             record(task.tenant, [UInt8](message.publisher), because: cause) {
                 isRefused
                     ? .session(.retainedDropped(topic: topic, reason: reason))

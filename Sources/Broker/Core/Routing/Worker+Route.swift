@@ -82,7 +82,7 @@ extension Worker {
         let tenant = message.tenant
         let topic = message.topicText
         let publisher = message.publisher
-        events.drop(reason, kind: .distError, tenant, client: message.publisherHash) {
+        countDrop(reason, kind: .distError, tenant, client: message.publisherHash) {
             record(tenant, [UInt8](publisher)) {
                 .dist(.distError(topic: topic, messages: 1, code: reason.name))
             }

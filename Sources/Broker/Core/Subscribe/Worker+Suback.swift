@@ -136,6 +136,7 @@ extension Worker {
     private func reportResponse(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {
+        raiseSubscriptionChange(task, session)
         let filters = { task.entries.map { String(decoding: $0.filter, as: UTF8.self) } }
         if task.isSubscribe {
             report(.subAcked, session) {

@@ -11,6 +11,7 @@ package struct WorkerOptions: Sendable {
     package var tenants: TenantStore
     package var accounts: TenantAccountTable
     package var wantedEvents: EventMask
+    package var platformEvents = PlatformEventHub()
     package var limits: NodeLimitStore
     package var load: NodeLoad
     package var fanOut = FanOutLimits()

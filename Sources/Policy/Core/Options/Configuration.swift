@@ -68,6 +68,7 @@ package struct Configuration: Equatable, Sendable {
     package var tenancy = Tenancy()
     package var limits = Limits()
     package var log = Log()
+    package var webhooks = WebhookConfiguration()
     package var shutdown = Shutdown()
     package var admin = Admin()
     package var sysTopicsInterval = Duration.seconds(10)

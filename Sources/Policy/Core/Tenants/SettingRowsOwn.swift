@@ -164,6 +164,11 @@ let apusSettingRows: [SettingRow] = [
             + "CONNACK. MQTT 3.x clients cannot be informed, and are disconnected if they are "
             + "idle for longer."),
     SettingRow(
+        160, "EventTopicsEnabled", .flag(\.eventTopicsEnabled),
+        .none, .nextPacket,
+        "Publish the tenant's events, such as connections and disconnections, below "
+            + "`$SYS/events/`. See Docs/EVENTS.md."),
+    SettingRow(
         141, "WriteTimeoutSeconds", .number(\.writeTimeoutSeconds, 1...86_400, unlimited: 0),
         .seconds, .nextPacket,
         "How long a client may stop reading its socket before it is disconnected."),

@@ -54,6 +54,7 @@ package struct TenantSettings: Equatable, Sendable {
     /// Nil means that wills are postponed.
     package var noWillWhenServerShuttingDown: Bool?
     package var debugModeEnabled = false
+    package var eventTopicsEnabled = false
     package var forceTransient = false
     package var bypassPermissionCheckError = false
     package var clientIDBoundToPrincipal = true

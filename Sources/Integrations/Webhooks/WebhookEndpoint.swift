@@ -1,0 +1,200 @@
+import Base
+import Foundation
+import Policy
+
+/// Posts events to one URL in order, one batch at a time, and retries a batch that fails.
+///
+/// Safe to use from any thread. A task runs only while events are queued. Bounded by
+/// `webhooks.queueBytes` plus one batch.
+final class WebhookEndpoint: Sendable {
+    private static let firstRetryDelay = Duration.milliseconds(250)
+    private static let retryDelayMax = Duration.seconds(30)
+    private static let warningInterval = Duration.seconds(60)
+    /// The statuses that reject the batch itself, so that a retry would only hold up later events.
+    private static let finalStatuses = [400, 413, 422]
+
+    private struct State {
+        var settings: WebhookSettings
+        var client: OutboundHTTP
+        var queue = WebhookQueue()
+        /// The number of events in the batch that is being posted.
+        var inFlight = 0
+        var isRunning = false
+        /// Set at shutdown: batches are sent without delay.
+        var isHurried = false
+        var isClosed = false
+        var isFailing = false
+        var unloggedDiscards = 0
+        var nextWarning: Instant?
+    }
+
+    /// The outcome of one request.
+    private enum Attempt {
+        case delivered
+        case failed(String)
+        case rejected(String)
+    }
+
+    private let url: String
+    /// The endpoint in log lines. It omits the path, which may contain a token.
+    private let name: String
+    private let environment: Webhooks.Environment
+    private let state: Guarded<State>
+
+    init(
+        url: String, _ settings: WebhookSettings, _ client: OutboundHTTP,
+        _ environment: Webhooks.Environment
+    ) {
+        self.url = url
+        let parsed = URL(string: url)
+        name = "webhook " + (parsed?.host ?? "") + (parsed?.port.map { ":\($0)" } ?? "")
+        self.environment = environment
+        state = Guarded(State(settings: settings, client: client))
+    }
+
+    var isIdle: Bool { state.withLock { !$0.isRunning } }
+
+    func update(_ settings: WebhookSettings, _ client: OutboundHTTP) {
+        state.withLock { ($0.settings, $0.client) = (settings, client) }
+    }
+
+    func hurry() { state.withLock { $0.isHurried = true } }
+
+    /// Discards the remaining events and accepts no more.
+    func close(because reason: String) {
+        let count = state.withLock { state in
+            let remaining = state.queue.count + state.inFlight
+            settle(remaining, as: .webhookDiscarded, &state)
+            (state.queue, state.inFlight, state.isClosed) = (WebhookQueue(), 0, true)
+            return state.unloggedDiscards
+        }
+        if count > 0 { environment.log(.warning, "\(name): discarded \(count) events; \(reason)") }
+    }
+
+    func enqueue(_ events: [EncodedPlatformEvent]) {
+        let starts = state.withLock { state in
+            let tenants = state.settings.tenants
+            let wanted = tenants.isEmpty ? events : events.filter { tenants.contains($0.tenant) }
+            guard !state.isClosed, !wanted.isEmpty else { return false }
+            environment.counters.add(wanted.count, to: .webhookQueued)
+            let discarded = state.queue.append(wanted, bytesMax: state.settings.options.queueBytes)
+            settle(discarded, as: .webhookDiscarded, &state)
+            defer { state.isRunning = true }
+            return !state.isRunning
+        }
+        if starts { Task { await run() } }
+    }
+
+    private func settle(
+        _ count: Int, as outcome: PlatformEventCounters.Counter, _ state: inout State
+    ) {
+        environment.counters.add(count, to: outcome)
+        environment.counters.add(-count, to: .webhookQueued)
+        if outcome == .webhookDiscarded { state.unloggedDiscards += count }
+    }
+
+    private func run() async {
+        repeat {
+            await pause(state.withLock { $0.settings.options.batchDelay }) {
+                $0.isHurried || $0.queue.hasFullBatch(size: $0.settings.options.batchSize)
+            }
+            let batch = state.withLock { state in
+                let batch = state.queue.takeBatch(size: state.settings.options.batchSize)
+                state.inFlight = batch.count
+                return batch
+            }
+            let outcome = batch.isEmpty ? .delivered : await deliver(batch)
+            finishBatch(outcome)
+        } while continuesRunning()
+    }
+
+    private func continuesRunning() -> Bool {
+        state.withLock { state in
+            state.isRunning = state.queue.count > 0
+            return state.isRunning
+        }
+    }
+
+    /// Waits for `span`, or until `isOver` holds.
+    private func pause(_ span: Duration, until isOver: (State) -> Bool) async {
+        var left = span
+        while left > .zero, !state.withLock({ $0.isClosed || isOver($0) }) {
+            let step = min(left, .milliseconds(100))
+            try? await Task.sleep(for: step)
+            left -= step
+        }
+    }
+
+    /// Posts a batch until it is accepted or rejected, or `webhooks.retryTime` has passed.
+    private func deliver(_ batch: [EncodedPlatformEvent]) async -> Attempt {
+        let items = batch.map(\.json).joined(separator: [UInt8(ascii: ",")])
+        let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
+        let id = "msg_" + SecureRandom.bytes(16).map { String(format: "%02x", $0) }.joined()
+        let start = environment.clock()
+        var delay = Self.firstRetryDelay
+        while true {
+            let attempt = await post(body, id: id)
+            if case .delivered = attempt { return attempt }
+            environment.counters.add(1, to: .webhookFailedRequests)
+            let (retryTime, wasHurried) = state.withLock {
+                ($0.settings.options.retryTime, $0.isHurried)
+            }
+            guard case .failed(let reason) = attempt, environment.clock() < start + retryTime
+            else { return attempt }
+            warn("\(reason); retrying")
+            await pause(delay) { $0.isHurried && !wasHurried }
+            if state.withLock({ $0.isClosed }) { return attempt }
+            delay = min(delay * 2, Self.retryDelayMax)
+        }
+    }
+
+    private func post(_ body: [UInt8], id: String) async -> Attempt {
+        let (settings, client) = state.withLock { ($0.settings, $0.client) }
+        let seconds = environment.wallTime().milliseconds / 1_000
+        let headers = settings.signer.headers(id: id, seconds: seconds, body: body)
+        let request = OutboundHTTP.Request(
+            url: url, headers: headers + [("Content-Type", "application/json")], body: body,
+            timeout: settings.options.timeout)
+        do {
+            let status = try await client.send(request).status
+            if (200..<300).contains(status) { return .delivered }
+            let reason = "the server responded with status \(status)"
+            return Self.finalStatuses.contains(status) ? .rejected(reason) : .failed(reason)
+        } catch {
+            return .failed(error.description)
+        }
+    }
+
+    private func finishBatch(_ outcome: Attempt) {
+        let reason: String? =
+            switch outcome {
+            case .delivered: nil
+            case .failed(let reason), .rejected(let reason): reason
+            }
+        let (hasRecovered, hasDiscards) = state.withLock { state in
+            guard !state.isClosed else { return (false, false) }
+            settle(
+                state.inFlight, as: reason == nil ? .webhookDelivered : .webhookDiscarded, &state)
+            state.inFlight = 0
+            defer { if reason == nil { state.isFailing = false } }
+            return (state.isFailing && reason == nil, state.unloggedDiscards > 0)
+        }
+        if hasRecovered { environment.log(.notice, "\(name): accepts events again") }
+        if hasDiscards { warn(reason ?? "the queue was full (webhooks.queueBytes)", isFailure: false) }
+    }
+
+    /// Logs a problem with the discards since the last line, at most once per `warningInterval`.
+    private func warn(_ problem: String, isFailure: Bool = true) {
+        let now = environment.clock()
+        let discards = state.withLock { state -> Int? in
+            guard !state.isClosed, now >= state.nextWarning ?? now else { return nil }
+            state.nextWarning = now + Self.warningInterval
+            state.isFailing = state.isFailing || isFailure
+            defer { state.unloggedDiscards = 0 }
+            return state.unloggedDiscards
+        }
+        guard let discards else { return }
+        let suffix = discards > 0 ? "; discarded \(discards) events" : ""
+        environment.log(.warning, "\(name): \(problem.escapedForLog)\(suffix)")
+    }
+}

@@ -1,0 +1,65 @@
+import Base
+import Policy
+
+/// The webhooks of a node: one `WebhookEndpoint` for each URL of `webhooks.urls`.
+///
+/// Safe to use from any thread. Without a URL it starts no thread and asks for no events.
+package final class Webhooks: Sendable {
+    /// How long `stop` waits for the remaining events.
+    private static let shutdownWait = Duration.seconds(5)
+
+    /// What the endpoints need from the process.
+    struct Environment: Sendable {
+        let counters: PlatformEventCounters
+        let clock: @Sendable () -> Instant
+        let wallTime: @Sendable () -> WallTime
+        let log: @Sendable (EventLevel, String) -> Void
+    }
+
+    private let hub: PlatformEventHub
+    private let environment: Environment
+    private let endpoints = Guarded<[String: WebhookEndpoint]>([:])
+
+    package init(
+        _ options: WebhookConfiguration, hub: PlatformEventHub,
+        clock: @escaping @Sendable () -> Instant, wallTime: @escaping @Sendable () -> WallTime,
+        log: @escaping @Sendable (EventLevel, String) -> Void
+    ) throws(PolicyFileError) {
+        self.hub = hub
+        environment = Environment(
+            counters: hub.counters, clock: clock, wallTime: wallTime, log: log)
+        try reload(options)
+    }
+
+    /// Applies new options, or none of them if they are invalid. A URL that stays keeps its queue.
+    package func reload(_ options: WebhookConfiguration) throws(PolicyFileError) {
+        let settings = try WebhookSettings(options)
+        let removed = endpoints.withLock { endpoints in
+            var old = endpoints
+            endpoints = [:]
+            for url in options.urls {
+                let client = OutboundHTTP(connectionsMax: 1, authorities: options.authorities)
+                let kept = old.removeValue(forKey: url)
+                kept?.update(settings, client)
+                endpoints[url] = kept ?? WebhookEndpoint(url: url, settings, client, environment)
+            }
+            let current = Array(endpoints.values)
+            hub.setWebhooks(current.isEmpty ? [] : options.events) { events in
+                for endpoint in current { endpoint.enqueue(events) }
+            }
+            return old.values
+        }
+        for endpoint in removed { endpoint.close(because: "its URL was removed") }
+    }
+
+    /// Sends the remaining events for up to `shutdownWait`. Blocks the calling thread.
+    package func stop() {
+        let all = endpoints.withLock { Array($0.values) }
+        for endpoint in all { endpoint.hurry() }
+        let deadline = environment.clock() + Self.shutdownWait
+        while !all.allSatisfy(\.isIdle), environment.clock() < deadline {
+            BlockingPool.pause(.milliseconds(10))
+        }
+        for endpoint in all { endpoint.close(because: "the node is stopping") }
+    }
+}

@@ -1,0 +1,170 @@
+import Base
+
+/// The types of events that are sent to MQTT topics and webhooks. The raw value is the name in
+/// topics, JSON and options.
+package enum PlatformEventType: String, CaseIterable, Sendable {
+    case connected
+    case disconnected
+    case subscribed
+    case unsubscribed
+    case sessionExpired
+    case messageDropped
+
+    /// The bit of this type in a set of types.
+    var bit: UInt64 {
+        switch self {
+        case .connected: 1
+        case .disconnected: 2
+        case .subscribed: 4
+        case .unsubscribed: 8
+        case .sessionExpired: 16
+        case .messageDropped: 32
+        }
+    }
+}
+
+/// An event for the applications that use the broker, as documented in Docs/EVENTS.md.
+///
+/// An `Event` describes the broker's work to its operator and may be folded into a summary. A
+/// platform event has a small, stable schema, and only drops are aggregated.
+package struct PlatformEvent: Equatable, Sendable {
+    /// The values of a connection that has received CONNACK.
+    package struct Connection: Equatable, Sendable {
+        var protocolVersion: Int
+        var keepAlive: Int
+        var cleanStart: Bool
+        var sessionPresent: Bool
+
+        package init(protocolVersion: Int, keepAlive: Int, cleanStart: Bool, sessionPresent: Bool) {
+            self.protocolVersion = protocolVersion
+            self.keepAlive = keepAlive
+            self.cleanStart = cleanStart
+            self.sessionPresent = sessionPresent
+        }
+    }
+
+    /// A topic filter, with the granted QoS if it was subscribed to.
+    package struct Filter: Equatable, Sendable {
+        var text: String
+        var qos: Int?
+
+        package init(_ text: String, qos: Int?) {
+            self.text = text
+            self.qos = qos
+        }
+    }
+
+    /// What happened.
+    package enum Detail: Equatable, Sendable {
+        case connected(Connection)
+        case disconnected(reason: String, detail: String?)
+        case subscribed([Filter])
+        case unsubscribed([Filter])
+        case sessionExpired
+        case messageDropped(DroppedMessages)
+    }
+
+    /// Wall-clock time in milliseconds since 1970.
+    package var milliseconds: UInt64
+    package var tenant: TenantName
+    package var subject: EventSubject
+    package var detail: Detail
+    /// The owner epoch of the connection, which is higher for each later connection of a client ID.
+    package var connection: UInt64?
+    /// Whether the event is published on the tenant's event topics.
+    package var isForTopics = false
+
+    package init(milliseconds: UInt64, tenant: TenantName, subject: EventSubject, detail: Detail) {
+        self.milliseconds = milliseconds
+        self.tenant = tenant
+        self.subject = subject
+        self.detail = detail
+    }
+
+    package var type: PlatformEventType {
+        switch detail {
+        case .connected: .connected
+        case .disconnected: .disconnected
+        case .subscribed: .subscribed
+        case .unsubscribed: .unsubscribed
+        case .sessionExpired: .sessionExpired
+        case .messageDropped: .messageDropped
+        }
+    }
+
+    /// The dropped messages of a `messageDropped` event. Setting nil changes nothing.
+    package var drop: DroppedMessages? {
+        get { if case .messageDropped(let drop) = detail { drop } else { nil } }
+        set { if let newValue { detail = .messageDropped(newValue) } }
+    }
+
+    /// The event as one JSON object.
+    package func json(id: String, node: NodeID) -> String {
+        var text = "{\"id\":\"\(id)\",\"type\":\"\(type.rawValue)\",\"time\":\(milliseconds)"
+        text += ",\"node\":\"\(node.rawValue)\",\"tenant\":\"\(tenant.text)\""
+        text += ",\"clientID\":" + subject.clientID.quotedForJSON
+        text += ",\"user\":" + subject.user.quotedForJSON
+        if !subject.peer.isEmpty { text += ",\"address\":" + subject.peer.quotedForJSON }
+        if !subject.listener.isEmpty { text += ",\"listener\":" + subject.listener.quotedForJSON }
+        if let connection { text += ",\"connection\":\(connection)" }
+        return text + detailJSON + "}"
+    }
+
+    private var detailJSON: String {
+        switch detail {
+        case .connected(let values):
+            return ",\"protocolVersion\":\(values.protocolVersion)"
+                + ",\"keepAlive\":\(values.keepAlive),\"cleanStart\":\(values.cleanStart)"
+                + ",\"sessionPresent\":\(values.sessionPresent)"
+        case .disconnected(let reason, let detail):
+            return ",\"reason\":\"\(reason)\"" + Self.member("detail", detail)
+        case .subscribed(let filters), .unsubscribed(let filters):
+            let items = filters.map { filter -> String in
+                let qos = filter.qos.map { ",\"qos\":\($0)" } ?? ""
+                return "{\"filter\":\(filter.text.quotedForJSON)\(qos)}"
+            }
+            return ",\"filters\":[" + items.joined(separator: ",") + "]"
+        case .sessionExpired: return ""
+        case .messageDropped(let drop):
+            let role = drop.isOfSubscriber ? "subscriber" : "publisher"
+            return ",\"reason\":\"\(drop.reason.name)\",\"count\":\(drop.count)"
+                + Self.member("role", subject.clientID.isEmpty ? nil : role)
+                + Self.member("topic", drop.topic)
+        }
+    }
+
+    private static func member(_ name: String, _ value: String?) -> String {
+        value.map { ",\"\(name)\":" + $0.quotedForJSON } ?? ""
+    }
+}
+
+extension PlatformEvent.Detail {
+    /// Describes the end of an established connection, given the event that the log gets.
+    package init(closedBy event: Event, cause: EventCause?) {
+        let fields = event.fields.lazy.compactMap { field -> String? in
+            if case .text(let text) = field.value { text } else { nil }
+        }
+        let isLost = event == .disconnect(.byClient(withoutDisconnect: true))
+        self = .disconnected(
+            reason: isLost ? "CONNECTION_LOST" : event.kind.name,
+            detail: (cause ?? event.standardCause)?.text ?? fields.first)
+    }
+}
+
+/// A platform event with its ID, ready to be sent.
+package struct EncodedPlatformEvent: Equatable, Sendable {
+    package let type: PlatformEventType
+    package let tenant: TenantName
+    package let clientID: String
+    package let json: [UInt8]
+
+    package init(_ event: PlatformEvent, id: String, node: NodeID) {
+        type = event.type
+        tenant = event.tenant
+        clientID = event.subject.clientID
+        json = Array(event.json(id: id, node: node).utf8)
+    }
+
+    /// The approximate memory that the event takes in a queue.
+    package var byteCount: Int { json.count + clientID.utf8.count + 128 }
+}
