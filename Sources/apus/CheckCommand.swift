@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Broker
+import Integrations
 import Policy
 
 /// `apus check`: reports every error in a configuration and in the files that it references.
@@ -69,6 +70,7 @@ struct CheckCommand: ParsableCommand {
             }
         }
         attempt { _ = try APIKeyTable.read(configuration.admin.apiKeyFile) }
+        attempt { _ = try WebhookSettings(configuration.webhooks) }
         for listener in configuration.listeners where !listener.certificates.isEmpty {
             attempt { _ = try CertificateStore([listener]) }
         }

@@ -4,6 +4,7 @@ import Base
 import Broker
 import EventLoops
 import Foundation
+import Integrations
 import KV
 import Policy
 
@@ -53,6 +54,8 @@ enum Serve {
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
         options.sinks = [eventLog(configuration.log, log)]
+        let webhooks = try webhooks(configuration, options.platformEvents, log)
+        defer { webhooks.stop() }
         // Start the HTTP listeners early, because a node may wait a long time for the rest of its
         // cluster.
         let adminGateway = AdminGateway(configuration: access.store)
@@ -73,7 +76,9 @@ enum Serve {
         StartLines.write(
             log, configuration, report, certificates.warnings, node.pollerReason, descriptorLimit)
         ServeControl(
-            written, node.handle, access, admin, certificates, log, systemd, options.sinks, reload
+            written, node.handle, access, admin, certificates, log, systemd, options.sinks,
+            webhooks,
+            reload
         ).start()
         if let readyFile { try tell(readyFile, report, node, log) }
         systemd.ready()
@@ -140,6 +145,16 @@ enum Serve {
         } catch {
             log.write(.error, "\(error)")
             throw code
+        }
+    }
+
+    private static func webhooks(
+        _ configuration: Configuration, _ hub: PlatformEventHub, _ log: ProcessLog
+    ) throws -> Webhooks {
+        try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
+            try Webhooks(
+                configuration.webhooks, hub: hub, clock: { Clocks.boot }, wallTime: { Clocks.wall },
+                log: { log.write($0, $1) })
         }
     }
 

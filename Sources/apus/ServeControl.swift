@@ -2,6 +2,7 @@ import Base
 import Broker
 import EventLoops
 import Foundation
+import Integrations
 import Policy
 
 /// Handles signals and the systemd watchdog while a node is serving.
@@ -19,6 +20,7 @@ final class ServeControl: @unchecked Sendable {
     private let log: ProcessLog
     private let systemd: SystemdLink
     private let sinks: [any EventSink]
+    private let webhooks: Webhooks
     private let readAgain: @Sendable () -> ConfigurationDecoder.Outcome
     /// The effective configuration. Options that need a restart keep their original values.
     private var configuration: Configuration
@@ -31,7 +33,7 @@ final class ServeControl: @unchecked Sendable {
         _ configuration: Configuration, _ node: NodeHandle, _ access: AccessControl,
         _ admin: AdminPorts, _ certificates: CertificateStore, _ log: ProcessLog,
         _ systemd: SystemdLink,
-        _ sinks: [any EventSink],
+        _ sinks: [any EventSink], _ webhooks: Webhooks,
         _ readAgain: @escaping @Sendable () -> ConfigurationDecoder.Outcome
     ) {
         self.configuration = configuration
@@ -42,6 +44,7 @@ final class ServeControl: @unchecked Sendable {
         self.log = log
         self.systemd = systemd
         self.sinks = sinks
+        self.webhooks = webhooks
         self.readAgain = readAgain
     }
 
@@ -144,6 +147,7 @@ final class ServeControl: @unchecked Sendable {
         } catch {
             report(.reloadFailed(subject: "API keys", reason: "\(error)"))
         }
+        reloadWebhooks(fresh.webhooks)
         log.set(fresh.log.level)
         node.setSysTopics(interval: fresh.sysTopicsInterval)
         logOptionsNeedingRestart(fresh)
@@ -151,6 +155,15 @@ final class ServeControl: @unchecked Sendable {
         node.limits.replace(
             with: NodeLimits(
                 fresh, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current))
+    }
+
+    private func reloadWebhooks(_ options: WebhookConfiguration) {
+        do throws(PolicyFileError) {
+            try webhooks.reload(options)
+            if !options.urls.isEmpty { report(.reloaded(subject: "webhooks")) }
+        } catch {
+            report(.reloadFailed(subject: "webhooks", reason: "\(error)"))
+        }
     }
 
     /// Logs the changed options that take effect only after a restart.

@@ -25,7 +25,7 @@ enum CallRules {
         "Sources/Broker/Shell/AuthDispatcher", "Sources/Broker/Shell/NodeHandle",
         "Sources/Broker/Shell/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
         "Sources/Broker/Shell/AdminGateway", "Sources/Broker/Shell/SysTopicPublisher",
-        "Sources/Broker/Shell/PeerDirectory",
+        "Sources/Broker/Shell/PeerDirectory", "Sources/Broker/Shell/EventTopicPublisher",
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",

@@ -180,7 +180,9 @@ final class WebhookEndpoint: Sendable {
             return (state.isFailing && reason == nil, state.unloggedDiscards > 0)
         }
         if hasRecovered { environment.log(.notice, "\(name): accepts events again") }
-        if hasDiscards { warn(reason ?? "the queue was full (webhooks.queueBytes)", isFailure: false) }
+        if hasDiscards {
+            warn(reason ?? "the queue was full (webhooks.queueBytes)", isFailure: false)
+        }
     }
 
     /// Logs a problem with the discards since the last line, at most once per `warningInterval`.

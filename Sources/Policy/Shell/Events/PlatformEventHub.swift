@@ -58,7 +58,9 @@ package final class PlatformEventHub: Sendable {
         let (all, forTopics) = state.withLock { state -> ([PlatformEvent], [PlatformEvent]) in
             state.feedback.forgetQuietClients(now: now)
             let all = state.drops.take()
-            return (all, all.filter(\.isForTopics).compactMap { state.feedback.admit($0, now: now) })
+            return (
+                all, all.filter(\.isForTopics).compactMap { state.feedback.admit($0, now: now) }
+            )
         }
         // The counts on topics may differ from those for webhooks, so the events have other IDs.
         if isWantedByWebhooks(.messageDropped) { sendToWebhooks(encode(all)) }
