@@ -392,6 +392,27 @@ struct QueueTests {
                 == [.stored])
     }
 
+    @Test("a repeated fan-out cannot store a dropped message behind later ones")
+    func droppedStaysDropped() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host, limits: .init(messagesMax: 1, bytesMax: 0, policy: .dropNewest))
+        let receiver = anna.receiver(qos: 2)
+        func publish(_ sequence: UInt64, to replica: InboxHarness) -> [InsertOutcome] {
+            let source = OutboxSource(identity: 5, origin: 1, sequence: sequence)
+            return replica.insert("m", to: [receiver], source: source)
+        }
+        #expect(publish(1, to: host) == [.stored])
+        #expect(publish(2, to: host) == [.droppedFullMessages])
+        anna.acknowledge(host, [1])
+        #expect(publish(3, to: host) == [.stored])
+        anna.acknowledge(host, [2])
+        for replica in [host, host.rebuilt()] {
+            #expect(publish(2, to: replica) == [.droppedFullMessages])
+            #expect(publish(3, to: replica) == [.duplicate])
+            #expect(publish(4, to: replica) == [.stored])
+        }
+    }
+
     @Test("a duplicate is detected however many other sources have published since")
     func manySources() throws {
         var anna = TestClient("anna")

@@ -375,6 +375,36 @@ struct RangeClientTests {
         #expect(isolated.taken() == ["3 unavailable"])
     }
 
+    @Test("a command without a timeout keeps its place while its neighbours time out")
+    func withoutTimeout() {
+        final class EvenTokens: CommandSplitter {
+            func cut(_: RawSpan, token: UInt64?, into: [KeyBounds]) -> [SplitCommand]? { nil }
+            func waitsWithoutTimeout(_ token: UInt64) -> Bool { token % 2 == 0 }
+        }
+        let isolated = IsolatedClient()
+        let splitter = EvenTokens()
+        defer { withExtendedLifetime(splitter) {} }
+        isolated.client.splitter = splitter
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .busy)
+        for token in [3, 4, 5] as [UInt64] { #expect(isolated.propose(token) == nil) }
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax
+        isolated.tick()
+        #expect(isolated.taken() == ["3 unavailable", "5 unavailable"])
+        #expect(isolated.client.nextDeadline > isolated.now)
+        for token in [6, 7] as [UInt64] { #expect(isolated.propose(token) == nil) }
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax
+        isolated.tick()
+        #expect(isolated.taken() == ["7 unavailable"])
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .applied)
+        #expect(isolated.sent() == [2, 3])
+        isolated.respond(2, .applied)
+        isolated.respond(3, .applied)
+        #expect(isolated.taken() == ["1 done", "4 done", "6 done"])
+    }
+
     @Test("the queue for a range is limited in commands and in bytes")
     func bounds() {
         let isolated = IsolatedClient()

@@ -32,4 +32,10 @@ extension Worker: CommandSplitter {
         return commands
     }
 
+    /// An outbox would retry a failed insert behind the inserts of its later messages.
+    package func waitsWithoutTimeout(_ token: UInt64) -> Bool {
+        guard case .insert(let task) = operations.operation(token), let tracker = task.tracker
+        else { return false }
+        return source(of: trackers[tracker].pointee.origin) != nil
+    }
 }

@@ -10,8 +10,8 @@ import Policy
 /// Receivers deduplicate by the highest sequence that they have seen from a source. A source's
 /// messages are therefore fanned out strictly in order: the next one starts only after the inserts
 /// of the current one are proposed. A message that fails before that point is retried, and no later
-/// message overtakes it. An insert that is rejected after that point may be retried behind newer
-/// ones, so persistent sessions track each message within the window individually.
+/// message overtakes it. A proposed insert waits for its range without a timeout, and a queue that
+/// has dropped a message drops it again in a repeated fan-out. Neither arrives behind newer ones.
 ///
 /// If another node becomes leader of the outbox's range, messages that have not started here are
 /// left to that node. Fanning them out here as well could replace retained messages with older

@@ -110,7 +110,9 @@ extension InboxMachine {
         droppedOldest: inout Int, _ position: ApplyPosition, _ output: MachineOutput
     ) -> InsertOutcome {
         guard index >= 0 else { return .noSession }
-        if let source = insertion.head.source, isRepeat(index, source) { return .duplicate }
+        if let source = insertion.head.source, isRepeat(index, source) {
+            return wasDropped(index, source) ? .droppedFullMessages : .duplicate
+        }
         if receiver.options.qos == 0, !receiver.options.queuesQoS0 {
             passOn(index, receiver, insertion, output)
             return .qos0NotQueued
@@ -120,6 +122,12 @@ extension InboxMachine {
         if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
         if let refusal = makeRoom(index, receiver.options, size, terms, &droppedOldest, output) {
+            // The sender retries a rejected message and a group's lease. Any other refusal is final.
+            if let source = insertion.head.source, refusal != .rejected,
+                !receiver.options.sparesOthers
+            {
+                mark(index, source, isDropped: true, output)
+            }
             disconnectAfterRefusal(index, receiver.options, terms, output)
             return refusal
         }
@@ -222,8 +230,17 @@ extension InboxMachine {
         return exists && extras.sources[at].entries.has(source.sequence)
     }
 
-    /// Records for deduplication that the receiver has this entry of the publisher's outbox.
-    private func mark(_ index: Int32, _ source: OutboxSource, _ output: MachineOutput) {
+    /// Whether the full queue has dropped this entry. A repeated fan-out must then get the same
+    /// outcome, because the queue may have stored later entries of the outbox since.
+    private func wasDropped(_ index: Int32, _ source: OutboxSource) -> Bool {
+        let extras = extras(index)
+        return extras.sources[extras.source(source).index].entries.wasDropped(source.sequence)
+    }
+
+    /// Records for deduplication that the receiver has seen this entry of the publisher's outbox.
+    private func mark(
+        _ index: Int32, _ source: OutboxSource, isDropped: Bool = false, _ output: MachineOutput
+    ) {
         let extras = extras(index)
         let (at, exists) = extras.source(source)
         var mark = SessionExtras.SourceMark(
@@ -233,6 +250,9 @@ extension InboxMachine {
             mark = extras.sources[at]
             mark.entries.add(source.sequence)
             mark.usedAt = time.milliseconds
+        }
+        if isDropped { mark.entries.markDropped(source.sequence) }
+        if exists {
             extras.sources[at] = mark
         } else {
             if extras.sources.count >= InboxLimits.sourceMarksKept { evictSources(index, output) }
@@ -243,6 +263,7 @@ extension InboxMachine {
         value.append(bigEndian: mark.entries.highest)
         value.append(bigEndian: mark.usedAt)
         value.append(bigEndian: mark.entries.earlier)
+        if mark.entries.dropped != 0 { value.append(bigEndian: mark.entries.dropped) }
         put(output)
     }
 

@@ -71,10 +71,10 @@ extension InboxMachine {
         case .source:
             let (identity, origin) = (suffix.u64(), suffix.u64())
             let (highest, usedAt) = (row.u64(), row.u64())
+            let entries = SequenceWindow(
+                highest: highest, earlier: row.u64(), dropped: row.remaining > 0 ? row.u64() : 0)
             extras(index).sources.append(
-                .init(
-                    identity: identity, origin: origin,
-                    entries: SequenceWindow(highest: highest, earlier: row.u64()), usedAt: usedAt))
+                .init(identity: identity, origin: origin, entries: entries, usedAt: usedAt))
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
         case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
         case .idempotency:

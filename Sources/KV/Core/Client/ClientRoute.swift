@@ -61,7 +61,7 @@ final class ClientRoute {
     /// The time at which `RangeClient.tick` next has work for this route.
     var deadline: Instant {
         var earliest = retryAt
-        if let first = waiting.first {
+        if let first = waiting.first(where: { !$0.isOverdue }) {
             earliest = min(earliest, first.createdAt + RangeLimits.unproposedTimeMax)
         }
         for batch in inFlight where !batch.isAbandoned {
@@ -162,7 +162,7 @@ final class ClientRoute {
             where !part.tokens.isEmpty {
                 route.waiting.append(part)
                 route.waitingCommands += part.tokens.count
-                route.waitingBytes += part.bytes.count
+                route.waitingBytes += part.bytes.count - CommandEnvelope.headBytes
             }
         }
         for route in routes { route.mustResend = !route.inFlight.isEmpty }

@@ -24,6 +24,8 @@ final class CommandBatch {
     /// Whether the callers have been told that the outcome is unknown. The lane still needs the
     /// response.
     var isAbandoned = false
+    /// Whether the batch has timed out while waiting and holds only commands without a timeout.
+    private(set) var isOverdue = false
 
     var isFull: Bool {
         tokens.count >= RangeLimits.batchCommandsMax || bytes.count >= RangeLimits.batchBytesMax
@@ -37,6 +39,7 @@ final class CommandBatch {
         createdAt = now
         openUntil = now + RangeLimits.batchOpenTime
         isAbandoned = false
+        isOverdue = false
         CommandEnvelope(
             range: range, boundaryVersion: 0,
             lane: LaneID(node: NodeID(0), epoch: LivenessEpoch(0), worker: WorkerIndex(0)),
@@ -71,6 +74,34 @@ final class CommandBatch {
         bytes.append(lengthPrefixed32: share.key.span.bytes)
         bytes.append(lengthPrefixed32: share.command.span.bytes)
         tokens.append(share.token)
+    }
+
+    /// Removes the commands of a waiting batch that have timed out, and returns their tokens.
+    func expire(keeping isKept: (UInt64) -> Bool) -> [UInt64] {
+        isOverdue = true
+        let all = tokens
+        let old = bytes.array
+        tokens.removeAll(keepingCapacity: true)
+        bytes.truncate(to: CommandEnvelope.headBytes)
+        var expired: [UInt64] = []
+        let span = old.span.bytes
+        var reader = ByteReader(offset: CommandEnvelope.headBytes, end: span.byteCount)
+        do throws(ByteShortage) {
+            for token in all {
+                let start = reader.offset
+                _ = try reader.takeLengthPrefixed32(span)
+                _ = try reader.takeLengthPrefixed32(span)
+                if isKept(token) {
+                    bytes.append(span.extracting(start..<reader.offset))
+                    tokens.append(token)
+                } else {
+                    expired.append(token)
+                }
+            }
+        } catch {
+            invariantFailed("a batch of \(old.count) bytes cannot be read back")
+        }
+        return expired
     }
 
     /// Distributes the commands over the parts of a range that was split. Order within a part is

@@ -1,14 +1,18 @@
 import Base
 
 /// Divides commands that touch several keys when their range is split, so that each part gets its
-/// share.
+/// share, and exempts commands from their timeout.
 ///
-/// Called on the client's loop while the client redistributes its pending batches.
+/// Called on the client's loop while the client redistributes or expires its pending batches.
 package protocol CommandSplitter: AnyObject {
     /// Returns the shares of a command in the order of `parts`, or nil if the whole command goes to
     /// the part that contains its key. `token` is nil if no caller waits for the result any more.
     /// The first share keeps the token; the others get new ones.
     func cut(_ command: RawSpan, token: UInt64?, into parts: [KeyBounds]) -> [SplitCommand]?
+
+    /// Whether a command waits for its range without a timeout. This is for a command that its
+    /// sender would retry behind later commands, which it must precede.
+    func waitsWithoutTimeout(_ token: UInt64) -> Bool
 }
 
 /// The share of a command that goes to one part of a split range.

@@ -289,19 +289,27 @@ package final class RangeClient {
             route.suspectLeader(at: now)
             markDirty(route)
         }
-        while let first = route.waiting.first,
-            first.createdAt + RangeLimits.unproposedTimeMax <= now
-        {
-            for token in first.tokens { completions.append(token: token, .unavailable) }
-            route.waitingCommands -= first.tokens.count
-            route.waitingBytes -= first.bytes.count - CommandEnvelope.headBytes
-            recycle(route.waiting.removeFirst())
-        }
+        expireWaiting(of: route, now, completions)
         for batch in route.inFlight
         where !batch.isAbandoned && batch.proposedAt + RangeLimits.outcomeTimeMax <= now {
             for token in batch.tokens { completions.append(token: token, .unknown) }
             batch.isAbandoned = true
         }
+    }
+
+    private func expireWaiting(
+        of route: ClientRoute, _ now: Instant, _ completions: CompletionList
+    ) {
+        for batch in route.waiting where !batch.isOverdue {
+            guard batch.createdAt + RangeLimits.unproposedTimeMax <= now else { break }
+            let byteCount = batch.bytes.count
+            let expired = batch.expire { splitter?.waitsWithoutTimeout($0) == true }
+            for token in expired { completions.append(token: token, .unavailable) }
+            route.waitingCommands -= expired.count
+            route.waitingBytes -= byteCount - batch.bytes.count
+            if batch.tokens.isEmpty { recycle(batch) }
+        }
+        route.waiting.removeAll { $0.tokens.isEmpty }
     }
 
     func retry(_ route: ClientRoute, by moment: Instant) {
