@@ -79,6 +79,10 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 	.build-python/bin/pip install --quiet --disable-pip-version-check --requirement $<
 	touch $@
 
+.PHONY: embedding
+embedding: deps ## build and run the example of Docs/EMBEDDING.md against the last commit
+	Tests/Embedding/check_example.py $(ARGS)
+
 differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
 	Packaging/install-deps.sh --mosquitto
 	$(SWIFT) build -c release --product apus

@@ -1,16 +1,24 @@
 // swift-tools-version: 6.2
+import Foundation
 import PackageDescription
 
+// These environment variables apply only if the build is started in this directory, so they never
+// change what a dependent package gets:
 // - APUS_CORE=1 omits the targets that need large dependencies (Admin, apus). The codec, loops,
 //   state machines and broker then build and test in about a minute.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
 //   the fuzz slices, which depend on everything. Used by Tests/Mutants.
-let coreOnly = Context.environment["APUS_CORE"] == "1"
-let strict = Context.environment["APUS_STRICT"] == "1"
-let chosenTests = Context.environment["APUS_TESTS"].map {
-    $0.split(separator: " ").map(String.init)
+func resolved(_ path: String) -> String {
+    URL(fileURLWithPath: path).resolvingSymlinksInPath().path
 }
+let isRootPackage =
+    Context.packageDirectory != "/"
+    && Context.environment["PWD"].map(resolved) == resolved(Context.packageDirectory)
+let switches = isRootPackage ? Context.environment : [:]
+let coreOnly = switches["APUS_CORE"] == "1"
+let strict = switches["APUS_STRICT"] == "1"
+let chosenTests = switches["APUS_TESTS"].map { $0.split(separator: " ").map(String.init) }
 let fuzzing = chosenTests == nil ? ["fuzz"] : []
 func fuzzSlice(_ file: String) -> [String] { chosenTests == nil ? [] : [file] }
 
@@ -192,7 +200,11 @@ if !coreOnly {
         // Used only by Perf.
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ]
-    products.append(.executable(name: "apus", targets: ["apus"]))
+    products += [
+        .executable(name: "apus", targets: ["apus"]),
+        .executable(name: "apus-perf", targets: ["apus-perf"]),
+        .library(name: "ApusKit", targets: ["ApusKit"]),
+    ]
     targets += [
         .target(
             name: "Admin",
@@ -225,6 +237,10 @@ if !coreOnly {
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", .product(name: "Yams", package: "Yams")],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
+        module(
+            "ApusKit",
+            ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles"]),
+        tests("ApusKitTests", ["ApusKit", "TestKit"]),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(

@@ -76,15 +76,3 @@ final class ProcessLog: Sendable {
         }
     }
 }
-
-extension EventLevel {
-    init(_ level: Configuration.LogLevel) {
-        switch level {
-        case .debug: self = .debug
-        case .info: self = .info
-        case .notice: self = .notice
-        case .warning: self = .warning
-        case .error: self = .error
-        }
-    }
-}

@@ -13,7 +13,7 @@ enum CallRules {
     }
 
     /// The files that may read a clock. They pass the time on as an argument.
-    static let clockReaders = ["Sources/EventLoops/", "Sources/apus/"]
+    static let clockReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/ApusKit/"]
     /// The files that may use system randomness. They pass a seed on as an argument.
     static let randomReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/Base/Crypto/"]
     /// The files that may use a lock. None of them is on the data plane.
@@ -33,6 +33,8 @@ enum CallRules {
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",
+        // State that the host program's tasks share with an embedded node.
+        "Sources/ApusKit/",
     ]
     /// The files that may stop the process on purpose.
     static let stoppers = ["Sources/Base/Diagnostics/"]

@@ -37,6 +37,9 @@ enum Layers {
         Row(module: "Integrations", layer: 8, imports: ["Base", "MQTT", "Policy"]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
+            module: "ApusKit", layer: 9,
+            imports: ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles"]),
+        Row(
             module: "apus", layer: 9,
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",

@@ -1,0 +1,48 @@
+import Broker
+import ConfigurationFiles
+import Policy
+
+/// Reads the options of an embedded node, and refuses those that only `apus serve` implements.
+enum EmbeddedOptions {
+    /// The node shares the processors with its host program.
+    private static let defaults = ["pinLoops=false"]
+
+    static func load(
+        _ embedded: ApusNode.Configuration
+    ) throws(ApusNode.Failure) -> (configuration: Configuration, warnings: [String]) {
+        var sources = OptionSources.commandLine(defaults).options
+        do throws(OptionError) {
+            if let file = embedded.file { sources.append(try ConfigurationFile.load(file)) }
+        } catch {
+            throw ApusNode.Failure(.configuration, "\(error)")
+        }
+        let overrides = OptionSources.commandLine(
+            embedded.options.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" })
+        let outcome = ConfigurationDecoder.decode(sources + overrides.options)
+        let problems =
+            (overrides.errors + outcome.errors).map(\.description) + unsupported(outcome, embedded)
+        guard problems.isEmpty else {
+            throw ApusNode.Failure(.configuration, problems.joined(separator: "\n"))
+        }
+        var configuration = outcome.configuration.fittingWildcards()
+        configuration.listeners.removeAll { $0.kind == .http }
+        if embedded.authenticator != nil { CustomAuthenticator.prepare(&configuration) }
+        return (configuration, outcome.warnings.map(\.description))
+    }
+
+    private static func unsupported(
+        _ outcome: ConfigurationDecoder.Outcome, _ embedded: ApusNode.Configuration
+    ) -> [String] {
+        let listeners = outcome.configuration.listeners.filter { $0.kind == .http }
+        let names = listeners.map { "listeners.\($0.name)" }
+        return outcome.origins.keys.sorted().compactMap { name in
+            if names.contains(name) {
+                return "\(name): an embedded node has no HTTP listener; set it to off"
+            }
+            if embedded.authenticator != nil, CustomAuthenticator.replacedOptions.contains(name) {
+                return "\(name): the custom authenticator replaces this option; remove it"
+            }
+            return nil
+        }
+    }
+}

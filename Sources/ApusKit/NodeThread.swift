@@ -1,0 +1,120 @@
+import Base
+import Broker
+import EventLoops
+import Foundation
+import Policy
+
+/// The thread that starts an embedded node, owns it while it runs, and releases it.
+struct NodeThread {
+    /// Receives the bound addresses, or the reason why the node did not start.
+    typealias Started = CheckedContinuation<Result<[String: String], ApusNode.Failure>, Never>
+
+    private let embedded: ApusNode.Configuration
+    private let lifetime: NodeLifetime
+
+    init(_ embedded: ApusNode.Configuration, _ lifetime: NodeLifetime) {
+        self.embedded = embedded
+        self.lifetime = lifetime
+    }
+
+    func start(_ started: Started) {
+        let thread = Thread {
+            do throws(ApusNode.Failure) {
+                try run(started)
+            } catch {
+                started.resume(returning: .failure(error))
+            }
+            lifetime.finish()
+        }
+        thread.name = "apus"
+        thread.start()
+    }
+
+    /// Returns when the node has stopped. Throws only before `started` has been resumed.
+    private func run(_ started: Started) throws(ApusNode.Failure) {
+        let (configuration, warnings) = try EmbeddedOptions.load(embedded)
+        let log = EmbeddedLog(level: EventLevel(configuration.log.level), output: embedded.log)
+        defer { log.close() }
+        let access = try attempt {
+            try AccessControl(configuration, wallTime: { Self.wallTime }) { SecureRandom.bytes($0) }
+        }
+        defer { access.stop() }
+        let certificates = try attempt { try CertificateStore(configuration.listeners) }
+        for warning in warnings + access.warnings + certificates.warnings {
+            log.write(.warning, warning)
+        }
+        var options = NodeOptions(
+            configuration, access: access, certificates: certificates,
+            random: SecureRandom.uint64())
+        options.notice = { log.write(.notice, $0) }
+        options.sinks = [
+            LogEventSink(
+                atLeast: EventLevel(configuration.log.events), clock: { EventLoop.clock },
+                write: { log.write($0, $1) })
+        ]
+        addExtensions(to: &options, access)
+        handleMembership(&options)
+        let gateway = AdminGateway(configuration: access.store)
+        options.adminGateway = gateway
+        lifetime.prepare(gateway)
+        let node = try startNode(&options, configuration)
+        lifetime.run(node.handle, drainTimeout: configuration.shutdown.drainTimeout)
+        let addresses = node.listeners.map { ($0.name, $0.address.text) }
+        for (name, address) in addresses { log.write(.notice, "listener \(name): \(address)") }
+        started.resume(returning: .success(Dictionary(addresses) { first, _ in first }))
+        node.join()
+        log.write(.notice, "stopped")
+    }
+
+    private func addExtensions(to options: inout NodeOptions, _ access: AccessControl) {
+        if let custom = embedded.authenticator {
+            options.authenticator = CustomAuthenticator(custom: custom, builtIn: access)
+        }
+        if let custom = embedded.authoriser {
+            options.authoriser = CombinedAuthoriser(custom: custom, builtIn: access)
+        }
+        if let throttler = embedded.throttler { options.throttler = throttler }
+        options.sinks += embedded.eventSinks
+    }
+
+    /// Stops the node where `apus serve` would restart or exit its process.
+    private func handleMembership(_ options: inout NodeOptions) {
+        options.nodeWasFenced = { lifetime.end(.restartRequired, isGraceful: false) }
+        options.hasRecovered = options.nodeWasFenced
+        options.hasLeft = { lifetime.end(.removed, isGraceful: true) }
+        options.isRemoved = { lifetime.end(.removed, isGraceful: false) }
+    }
+
+    private func startNode(
+        _ options: inout NodeOptions, _ configuration: Configuration
+    ) throws(ApusNode.Failure) -> Node {
+        let notice = options.notice
+        let location = try attempt {
+            try NodeLocator(configuration).wait(notice: notice) { lifetime.reason != nil }
+        }
+        do throws(NodeStartError) {
+            return try options.start(
+                at: location, process: getpid(), splitPolicy: embedded.splitPolicy)
+        } catch {
+            switch lifetime.reason {
+            case .restartRequired:
+                throw ApusNode.Failure(.unavailable, "the cluster ended this start; start again")
+            case .removed:
+                throw ApusNode.Failure(
+                    .host,
+                    "this node is no longer a member of its cluster; to join again, start with "
+                        + "an empty data directory instead of \(configuration.dataDirectory)")
+            case .requested, nil:
+                throw ApusNode.Failure(error.isInConfiguration ? .configuration : .host, "\(error)")
+            }
+        }
+    }
+
+    private func attempt<Value>(_ body: () throws -> Value) throws(ApusNode.Failure) -> Value {
+        do { return try body() } catch { throw ApusNode.Failure(.configuration, "\(error)") }
+    }
+
+    private static var wallTime: WallTime {
+        WallTime(milliseconds: UInt64(max(Date().timeIntervalSince1970, 0) * 1_000))
+    }
+}
