@@ -153,8 +153,9 @@ struct FormatTests {
             bytes: "01 0c 0001 74 0004 616e6e61 01"),
         Golden(
             name: "expireTenant",
-            command: .expireTenant(ExpireTenantCommand(tenant: [0x74], seconds: 2)),
-            bytes: "01 0d 0001 74 00000002"),
+            command: .expireTenant(
+                ExpireTenantCommand(tenant: [0x74], idleSeconds: 2, firstBucket: 3)),
+            bytes: "01 0d 0001 74 00000002 0003"),
         Golden(
             name: "groupJoin",
             command: .groupJoin(
@@ -204,7 +205,10 @@ struct FormatTests {
     @Test("queries round-trip")
     func queries() {
         let all: [InboxQuery] = [
-            .list(ListQuery(tenant: [0x74], cursor: [1, 2], limit: 5)), .show(Self.anna),
+            .search(ListQuery(tenant: [0x74], cursor: [1, 2], limit: 5), SessionCriteria()),
+            .groups(ListQuery(tenant: [0x74], cursor: [], limit: 1)),
+            .peek(Self.anna, from: 3, limit: 4), .keyedPublish(Self.anna, key: [1]),
+            .show(Self.anna),
             .subscriptions(Self.anna, skip: 7), .owner(Self.anna),
         ]
         for query in all {

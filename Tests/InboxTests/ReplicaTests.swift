@@ -395,10 +395,10 @@ struct ReplicaTests {
             let lower = InboxHarness()
             var clients = names.enumerated().map { TestClient($1, token: UInt64($0)) }
             for at in clients.indices { try clients[at].connect(lower) }
-            func page(_ host: InboxHarness, _ cursor: [UInt8]) throws -> ListResponse {
+            func page(_ host: InboxHarness, _ cursor: [UInt8]) throws -> SearchResponse {
                 let query = ListQuery(tenant: InboxHarness.tenant, cursor: cursor, limit: 3)
-                let ticket = host.ask(.list(query))
-                return try #require(host.responses[ticket].flatMap { ListResponse.decode($0) })
+                let ticket = host.ask(.search(query, SessionCriteria()))
+                return try #require(host.responses[ticket].flatMap { SearchResponse.decode($0) })
             }
             var pages = [try page(lower, [])]
             let cut = TestClient(cutName, token: 0).session
@@ -407,7 +407,7 @@ struct ReplicaTests {
                 let isLower = cursor.lexicographicallyPrecedes(InboxKeys.routingKey(cut))
                 pages.append(try page(isLower ? lower : upper, cursor))
             }
-            let found = pages.flatMap(\.sessions).map(\.clientID)
+            let found = pages.flatMap(\.matches).map(\.summary.clientID)
             #expect(found.map { String(decoding: $0, as: UTF8.self) }.sorted() == names)
         }
     }

@@ -301,16 +301,19 @@ struct SubscriptionTests {
         #expect(host.takeEvictions().map(\.reason) == [.terminated])
         clients[1].disconnect(host)
         let changed = host.apply(
-            .expireTenant(ExpireTenantCommand(tenant: InboxHarness.tenant, seconds: 10)))
-        #expect(NumberResult.decode(changed)?.number == 1)
-        host.pass(seconds: 10)
+            .expireTenant(
+                ExpireTenantCommand(tenant: InboxHarness.tenant, idleSeconds: 0, firstBucket: 0)))
+        #expect(ExpiryResult.decode(changed)?.count == 1)
         var names: [String] = []
         var cursor: [UInt8] = []
         repeat {
             let ticket = host.ask(
-                .list(ListQuery(tenant: InboxHarness.tenant, cursor: cursor, limit: 1)))
-            let response = try #require(host.responses[ticket].flatMap { ListResponse.decode($0) })
-            names += response.sessions.map { String(decoding: $0.clientID, as: UTF8.self) }
+                .search(
+                    ListQuery(tenant: InboxHarness.tenant, cursor: cursor, limit: 1),
+                    SessionCriteria()))
+            let response = try #require(
+                host.responses[ticket].flatMap { SearchResponse.decode($0) })
+            names += response.matches.map { String(decoding: $0.summary.clientID, as: UTF8.self) }
             cursor = response.cursor
         } while !cursor.isEmpty
         #expect(names.sorted() == ["client-2", "client-3", "client-4"])

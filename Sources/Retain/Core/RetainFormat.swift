@@ -50,6 +50,8 @@ package enum RetainCode: UInt8, Sendable, CaseIterable {
     /// A later message of the same outbox was already applied, so nothing changed. The result's
     /// version is 1, which is older than any real version.
     case overtaken = 5
+    /// The message is younger than the command's minimum age, so it was not removed.
+    case kept = 6
 
     /// The tenant has reached the command's limit on retained topics in this range.
     case topicsFull = 16
@@ -81,6 +83,7 @@ enum RetainAction: UInt8 {
     case set = 1
     case clear = 2
     case expireTenant = 3
+    case clearIfOld = 4
 
     /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
@@ -94,6 +97,7 @@ enum RetainAction: UInt8 {
 ///             topics max u32, bytes max u64, record s32
 ///   clear:    2 u8, tenant s16, topic s16
 ///   expire:   3 u8, tenant s16
+///   clear if old: 4 u8, tenant s16, topic s16, minimum age in seconds u32
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64
 /// ```
@@ -132,6 +136,13 @@ package struct RetainCommandEncoder: ~Copyable {
     ) {
         begin(.clear, tenant, source)
         writer.append(lengthPrefixed16: topic)
+    }
+
+    /// Deletes the retained message of a topic if it was stored at least `ageSeconds` ago.
+    package mutating func clear(tenant: [UInt8], topic: [UInt8], ageSeconds: UInt32) {
+        begin(.clearIfOld, tenant)
+        writer.append(lengthPrefixed16: topic)
+        writer.append(bigEndian: ageSeconds)
     }
 
     /// Removes one batch of a tenant's retained messages in the range. Repeat this in every range

@@ -98,6 +98,12 @@ package final class RetainMachine: RangeMachine {
                 let topic = try reader.takeLengthPrefixed16(command)
                 if isSuperseded(source) { return RetainResult(code: .overtaken, version: 1) }
                 return clear(tenant, command.extracting(topic.range), output)
+            case .clearIfOld:
+                let topic = command.extracting(try reader.takeLengthPrefixed16(command).range)
+                if isYounger(tenant, topic, than: try reader.readUInt32(command)) {
+                    return RetainResult(code: .kept, version: 0)
+                }
+                return clear(tenant, topic, output)
             case .expireTenant: return expire(tenant, output)
             }
         } catch {
@@ -173,6 +179,14 @@ package final class RetainMachine: RangeMachine {
         guard let known else { return RetainResult(code: .absent, version: version) }
         remove(known, output)
         return RetainResult(code: .cleared, version: version)
+    }
+
+    private func isYounger(_ tenant: [UInt8], _ topic: RawSpan, than seconds: UInt32) -> Bool {
+        let known = topic.withUnsafeBytes { bytes in
+            index.tenant(tenant).flatMap { index.find($0, bytes) }
+        }
+        guard let known, seconds > 0 else { return false }
+        return Self.moment(of: index.version(known)).advanced(bySeconds: UInt64(seconds)) > time
     }
 
     private func expire(_ tenant: [UInt8], _ output: MachineOutput) -> RetainResult {

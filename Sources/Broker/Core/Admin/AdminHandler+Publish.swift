@@ -5,26 +5,32 @@ import Policy
 /// Messages that are published through the HTTP API.
 extension AdminHandler {
     func publish(_ publish: AdminPublish, _ ticket: UInt64) {
-        guard worker.tenants.admits(publish.tenant) else {
-            return respond(ticket, .refused(.tenantUnknown))
-        }
-        // A draining node still publishes the events about the clients that it disconnects.
-        if worker.isDraining, !publish.isSystem { return respond(ticket, .refused(.stopped)) }
-        guard worker.nodeLoad.pressure != .over,
-            let tenant = worker.tenants.register(publish.tenant)
-        else {
-            return respond(ticket, .refused(.busy))
-        }
-        let settings = worker.tenants[tenant].pointee.settings
-        if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {
-            return respond(ticket, .refused(fault))
-        }
+        guard let tenant = admit(publish, ticket) else { return }
         withMessage(publish.message, tenant) { message in
             worker.publish(&message, .admin(ticket))
         }
     }
 
-    private func withMessage(
+    /// Returns the tenant if the message may be published. Otherwise fails the request.
+    func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
+        func refuse(_ failure: AdminFailure) -> TenantSlot? {
+            respond(ticket, .refused(failure))
+            return nil
+        }
+        guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
+        // A draining node still publishes the events about the clients that it disconnects.
+        if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
+        guard worker.nodeLoad.pressure != .over,
+            let tenant = worker.tenants.register(publish.tenant)
+        else { return refuse(.busy) }
+        let settings = worker.tenants[tenant].pointee.settings
+        if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {
+            return refuse(fault)
+        }
+        return tenant
+    }
+
+    func withMessage(
         _ source: AdminMessage, _ tenant: TenantSlot, _ body: (inout Message) -> Void
     ) {
         var topic = ByteWriter(capacity: source.topic.count + 2)

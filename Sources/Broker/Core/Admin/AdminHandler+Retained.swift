@@ -6,7 +6,11 @@ import Retain
 
 /// Admin requests for retained messages.
 extension AdminHandler {
-    func listRetained(_ list: AdminList, _ ticket: UInt64) {
+    /// Queries one page of topics. `step` makes the step that handles the response.
+    func listRetained(
+        _ list: AdminList, _ ticket: UInt64,
+        then step: (RetainPosition, _ isWildcard: Bool) -> AdminStep
+    ) {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
             return respond(ticket, .refused(.filterInvalid))
         }
@@ -21,7 +25,7 @@ extension AdminHandler {
         RetainQuery.writeList(
             tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
             messagesMax: UInt32(min(list.limit, NodeRequestLimits.pageMax)), into: &query)
-        let task = AdminTask(ticket: ticket, step: .retainedList(position, isWildcard: isWildcard))
+        let task = AdminTask(ticket: ticket, step: step(position, isWildcard))
         if !worker.ask(.retain, position.key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
         }
@@ -36,13 +40,11 @@ extension AdminHandler {
         return parsed.hasWildcard
     }
 
-    func retainedListed(
-        _ asked: RetainPosition, isWildcard: Bool, _ ticket: UInt64, _ result: RawSpan
-    ) {
-        guard let response = RetainResponse(result) else {
-            return respond(ticket, .refused(.unavailable))
-        }
-        if response.isBusy { return respond(ticket, .refused(.busy)) }
+    static func retainedPage(
+        _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
+    ) -> AdminResponse {
+        guard let response = RetainResponse(result) else { return .refused(.unavailable) }
+        if response.isBusy { return .refused(.busy) }
         var page = AdminRetainedPage()
         page.items = response.items.map {
             AdminRetainedPage.Item(
@@ -54,7 +56,7 @@ extension AdminHandler {
         if isWildcard, position.advance(to: cursor, rangeEnd: response.rangeEnd) {
             page.cursor = position.encoded
         }
-        respond(ticket, .retainedPage(page))
+        return .retainedPage(page)
     }
 
     /// Converts an expiry time to milliseconds since 1970; 0 means never.

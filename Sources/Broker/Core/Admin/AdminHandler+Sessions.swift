@@ -16,82 +16,31 @@ extension AdminHandler {
         guard let cursor = AdminCursor(list.cursor) else {
             return respond(ticket, .refused(.malformed))
         }
-        let query = InboxQuery.list(
-            ListQuery(
-                tenant: list.tenant.bytes, cursor: cursor.position,
-                limit: UInt32(min(list.limit, NodeRequestLimits.pageMax))))
-        let task = AdminTask(ticket: ticket, step: .storedSessions(list))
-        if !worker.ask(.inbox, cursor.position, .admin(task), query.encoded) {
+        let page = ListQuery(
+            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.limit))
+        let query = InboxQuery.search(page, list.criteria)
+        let name = SessionName(tenant: page.tenant, clientID: list.pattern)
+        let key = list.search.isExactID ? InboxKeys.routingKey(name) : cursor.position
+        let task = AdminTask(ticket: ticket, step: .storedSessions)
+        if !worker.ask(.inbox, key, .admin(task), query.encoded) {
             respond(ticket, .refused(.busy))
         }
     }
 
-    func storedListed(_ list: AdminList, _ ticket: UInt64, _ result: RawSpan) {
-        guard let response = ListResponse.decode(result.array) else {
+    func storedListed(_ ticket: UInt64, _ result: RawSpan) {
+        guard let response = SearchResponse.decode(result.array) else {
             return respond(ticket, .refused(.unavailable))
         }
         var page = AdminSessionPage()
-        for summary in response.sessions where summary.isStored {
-            let session = AdminSession(summary)
-            if list.admits(session.clientID, isOnline: session.isOnline) {
-                page.sessions.append(session)
-            }
+        for match in response.matches {
+            var session = AdminSession(match.summary)
+            session.subscriptions = match.subscriptions.map(AdminSubscription.init)
+            page.sessions.append(session)
         }
         if !response.cursor.isEmpty {
             page.cursor = AdminCursor(position: response.cursor).encoded
         }
         respond(ticket, .sessionPage(page))
-    }
-
-    /// Lists the transient sessions of this worker in index order.
-    func listConnected(_ list: AdminList, _ ticket: UInt64) {
-        var page = AdminSessionPage()
-        guard let cursor = AdminWorkerCursor(list.cursor),
-            cursor.worker == worker.address.worker || list.cursor.isEmpty
-        else { return respond(ticket, .refused(.malformed)) }
-        guard list.presence != .offline else {
-            return respond(ticket, .sessionPage(page))
-        }
-        let next = WorkerIndex(worker.address.worker.rawValue + 1)
-        if Int(next.rawValue) < worker.host.workers {
-            page.cursor = AdminWorkerCursor(worker: next, cell: 0).bytes
-        }
-        guard let tenant = worker.tenants.slot(of: list.tenant) else {
-            return respond(ticket, .sessionPage(page))
-        }
-        var index = Int(cursor.cell)
-        let end = min(worker.sessions.cellCount, index + NodeRequestLimits.scanMax)
-        while index < end, page.sessions.count < list.limit {
-            if let session = worker.sessions.session(at: index) {
-                if session.pointee.phase == .live, !session.pointee.windows.isStored,
-                    session.pointee.tenant == tenant,
-                    list.admits(session.pointee.clientID, isOnline: true)
-                {
-                    page.sessions.append(summary(session, Int32(index)))
-                }
-            }
-            index += 1
-        }
-        if index < worker.sessions.cellCount {
-            page.cursor =
-                AdminWorkerCursor(worker: worker.address.worker, cell: UInt32(index)).bytes
-        }
-        respond(ticket, .sessionPage(page))
-    }
-
-    private func summary(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> AdminSession {
-        var summary = AdminSession(clientID: session.pointee.clientID)
-        summary.user = session.pointee.principal
-        summary.isOnline = true
-        summary.owner = AdminSession.Owner(
-            address: worker.address, token: worker.connectionToken(session, index))
-        summary.hasWill = session.pointee.cold?.will != nil
-        summary.subscriptionCount = UInt32(session.pointee.filters.count)
-        summary.queuedMessages = UInt32(session.pointee.windows.queue.count)
-        summary.queuedBytes = UInt64(session.pointee.windows.queue.byteCount)
-        return summary
     }
 
     // MARK: One session
@@ -111,6 +60,8 @@ extension AdminHandler {
         if let owner = OwnerResponse.decode(result.array) {
             session.isOnline = true
             session.owner = AdminSession.Owner(address: owner.address, token: owner.connectionToken)
+            session.node = owner.address.node
+            session.offlineSince = 0
             if record == nil { session.user = owner.principal }
         } else if record == nil {
             return respond(ticket, .refused(.notFound))
@@ -122,11 +73,7 @@ extension AdminHandler {
         guard let response = SubscriptionsResponse.decode(result.array) else {
             return respond(ticket, .refused(.notFound))
         }
-        let items = response.subscriptions.map {
-            AdminSubscription(
-                filter: $0.filter, options: SubscriptionOptions(rawValue: $0.options),
-                subscriptionID: $0.subscriptionID)
-        }
+        let items = response.subscriptions.map(AdminSubscription.init)
         respond(ticket, .subscriptionPage(items, hasMore: response.hasMore))
     }
 
@@ -219,14 +166,11 @@ extension AdminSessionName {
     var inboxName: SessionName { SessionName(tenant: tenant.bytes, clientID: clientID) }
 }
 
-extension AdminList {
-    func admits(_ clientID: [UInt8], isOnline: Bool) -> Bool {
-        guard clientID.starts(with: pattern) else { return false }
-        switch presence {
-        case .any: return true
-        case .online: return isOnline
-        case .offline: return !isOnline
-        }
+extension AdminSubscription {
+    init(_ stored: StoredSubscription) {
+        self.init(
+            filter: stored.filter, options: SubscriptionOptions(rawValue: stored.options),
+            subscriptionID: stored.subscriptionID)
     }
 }
 
@@ -238,6 +182,8 @@ extension AdminSession {
         isOnline = summary.isAttached
         expirySeconds = summary.expirySeconds
         expiresAt = summary.expiresAt.milliseconds
+        node = summary.owner?.node
+        offlineSince = summary.offlineSince.milliseconds
         hasWill = summary.hasWill
         subscriptionCount = summary.subscriptionCount
         queuedMessages = summary.queuedMessages

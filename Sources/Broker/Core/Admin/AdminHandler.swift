@@ -51,7 +51,7 @@ final class AdminHandler<Port: WorkerPort> {
     func carryOut(_ request: NodeRequest, _ ticket: UInt64) {
         switch request {
         case .publish(let publish): self.publish(publish, ticket)
-        case .retainedList(let list): listRetained(list, ticket)
+        case .retainedList(let list): listRetained(list, ticket, then: AdminStep.retainedList)
         case .retainedShow(let tenant, let topic): showRetained(tenant, topic, ticket)
         case .retainedClear(let tenant, let topic): clearRetained(tenant, topic, ticket)
         case .storedSessions(let list): listStored(list, ticket)
@@ -72,11 +72,10 @@ final class AdminHandler<Port: WorkerPort> {
             }
         case .disconnect(let name):
             withConnection(name, ticket) { session, index in
-                worker.disconnect(
-                    session, index, .administrativeAction,
-                    .disconnect(.kicked(kicker: "administrator")))
+                disconnect(session, index, nil)
                 respond(ticket, .done)
             }
+        case .data(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
                 .owner(name.inboxName), name,
@@ -129,11 +128,12 @@ final class AdminHandler<Port: WorkerPort> {
         let ticket = task.ticket
         switch task.step {
         case .retainedList(let position, let isWildcard):
-            retainedListed(position, isWildcard: isWildcard, ticket, result)
+            respond(ticket, Self.retainedPage(position, isWildcard: isWildcard, result))
         case .configuration: configurationChanged(ticket, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
-        case .storedSessions(let list): storedListed(list, ticket, result)
+        case .storedSessions: storedListed(ticket, result)
+        case .data(let step): rangeResponded(step, ticket, result)
         case .record(let name): recordShown(name, ticket, result)
         case .owner(let record, let clientID): ownerShown(record, clientID, ticket, result)
         case .subscriptions: subscriptionsShown(ticket, result)

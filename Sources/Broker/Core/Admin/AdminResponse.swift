@@ -22,6 +22,7 @@ package enum AdminResponse: Equatable, Sendable {
     /// A subscription was created, or updated if it already existed.
     case subscribed(maximumQoS: QoS, isNew: Bool)
     case configurationChanged(StoredOutcome)
+    case data(DataResponse)
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
     case nodes([AdminNode])
@@ -155,6 +156,12 @@ package struct AdminSession: Equatable, Sendable {
     package var subscriptionCount: UInt32 = 0
     package var queuedMessages: UInt32 = 0
     package var queuedBytes: UInt64 = 0
+    /// The node to which the client is connected.
+    package var node: NodeID?
+    /// Milliseconds since 1970; 0 if the session is online or the time is not known.
+    package var offlineSince: UInt64 = 0
+    /// The subscriptions that a search has selected; see `AdminSearch.listsSubscriptions`.
+    package var subscriptions: [AdminSubscription] = []
 
     package init(clientID: [UInt8]) { self.clientID = clientID }
 }
@@ -184,6 +191,7 @@ extension AdminResponse {
     package static let formatVersion: UInt8 = 1
 
     private enum Kind: UInt8 {
+        case data = 64
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
@@ -199,6 +207,7 @@ extension AdminResponse {
         case .message: .message
         case .sessionPage: .sessionPage
         case .session: .session
+        case .data: .data
         case .connection: .connection
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
@@ -229,6 +238,7 @@ extension AdminResponse {
         case .sessionPage(let page):
             writer.append(list: page.sessions) { $1.encode(into: &$0) }
             writer.append(bytes32: page.cursor)
+        case .data(let response): response.encode(into: &writer)
         case .session(let session): session.encode(into: &writer)
         case .connection(let connection): connection.encode(into: &writer)
         case .subscriptionPage(let subscriptions, let hasMore):
@@ -287,6 +297,7 @@ extension AdminResponse {
             }
             return .sessionPage(
                 AdminSessionPage(sessions: sessions, cursor: try reader.bytes32(bytes)))
+        case .data: return .data(try DataResponse(bytes, &reader))
         case .session: return .session(try AdminSession(bytes, &reader))
         case .connection: return .connection(try AdminConnection(bytes, &reader))
         case .subscriptionPage:
@@ -373,6 +384,9 @@ extension AdminSession {
         writer.append(bigEndian: subscriptionCount)
         writer.append(bigEndian: queuedMessages)
         writer.append(bigEndian: queuedBytes)
+        writer.append(optional: node) { $0.append(bigEndian: $1.rawValue) }
+        writer.append(bigEndian: offlineSince)
+        writer.append(list: subscriptions) { $1.encode(into: &$0) }
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -394,6 +408,11 @@ extension AdminSession {
         subscriptionCount = try reader.readUInt32(bytes)
         queuedMessages = try reader.readUInt32(bytes)
         queuedBytes = try reader.readUInt64(bytes)
+        if try reader.flag(bytes) { node = NodeID(try reader.readUInt64(bytes)) }
+        offlineSince = try reader.readUInt64(bytes)
+        subscriptions = try reader.list(bytes) { reader throws(ByteShortage) in
+            try AdminSubscription(bytes, &reader)
+        }
     }
 }
 

@@ -7,7 +7,8 @@ enum AdminStep {
     case configuration
     case retainedShow
     case retainedClear
-    case storedSessions(AdminList)
+    case storedSessions
+    case data(DataStep)
     /// Queries the session's record. The `owner` step follows.
     case record(AdminSessionName)
     case owner(AdminSession?, clientID: [UInt8])

@@ -45,6 +45,8 @@ package enum NodeRequest: Equatable, Sendable {
     /// Applies a batch of changes to the replicated configuration, completely or not at all. The
     /// response is `configurationChanged`, or a refusal such as `unavailable` or `tooLarge`.
     case changeConfiguration([StoredChange])
+    /// Queues, shared groups, bulk changes and publishes with an idempotency key.
+    case data(DataRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -125,6 +127,7 @@ package struct AdminList: Equatable, Sendable {
     /// A topic filter, or a client ID prefix.
     package var pattern: [UInt8] = []
     package var presence = Presence.any
+    package var search = AdminSearch()
     /// The cursor returned with the previous page; empty for the first page.
     package var cursor: [UInt8] = []
     package var limit = 100
@@ -150,6 +153,7 @@ extension NodeRequest {
     package static let formatVersion: UInt8 = 1
 
     private enum Kind: UInt8 {
+        case data = 64
         case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
@@ -172,6 +176,7 @@ extension NodeRequest {
         case .subscriptions: .subscriptions
         case .connectionSubscriptions: .connectionSubscriptions
         case .disconnect: .disconnect
+        case .data: .data
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -225,6 +230,7 @@ extension NodeRequest {
         case .retainedShow(let tenant, let topic), .retainedClear(let tenant, let topic):
             writer.append(text: tenant.text)
             writer.append(lengthPrefixed16: topic)
+        case .data(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
         case .subscriptions(let name, let skip):
@@ -303,6 +309,7 @@ extension NodeRequest {
             .retainedClear(try reader.tenant(bytes), topic: try reader.bytes16(bytes))
         case .storedSessions: .storedSessions(try AdminList(bytes, &reader))
         case .connectedSessions: .connectedSessions(try AdminList(bytes, &reader))
+        case .data: .data(try DataRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))
         case .subscriptions:
@@ -387,6 +394,7 @@ extension AdminList {
         writer.append(presence.rawValue)
         writer.append(bytes32: cursor)
         writer.append(bigEndian: UInt32(clamping: limit))
+        search.encode(into: &writer)
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -398,6 +406,7 @@ extension AdminList {
         self.presence = presence
         cursor = try reader.bytes32(bytes)
         limit = min(max(Int(try reader.readUInt32(bytes)), 1), NodeRequestLimits.pageMax)
+        search = try AdminSearch(bytes, &reader)
     }
 }
 

@@ -16,8 +16,13 @@ package enum NodeRequestLimits {
     package static let requestBytesMax = 16 << 20
     /// The maximum number of items in one page of any list.
     package static let pageMax = 1_000
-    /// The maximum number of connections scanned for one page, whether they match or not.
-    package static let scanMax = 20_000
+    /// The maximum number of connections and subscriptions scanned for one page, whether they match
+    /// or not.
+    package static let scanMax = 8_192
+    /// The maximum number of connections that one request closes.
+    package static let disconnectsMax = 256
+    /// The maximum number of retained topics that one request examines for expiry.
+    package static let retainedPerExpiry = 512
     /// The maximum number of tenants with their own counters in one worker's metrics. Further
     /// tenants are aggregated.
     package static let tenantsInMetrics = 1_000

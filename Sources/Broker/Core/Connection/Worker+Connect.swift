@@ -332,7 +332,7 @@ extension Worker {
             claim(session, index)
             return
         case .superseded, .malformed, .staleOwner, .noSession, .quotaExceeded,
-            .notLeader, .duplicate, .crowded:
+            .notLeader, .duplicate, .crowded, .keyReused:
             refuseConnect(
                 session, index, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "claim: \(response.status)")))

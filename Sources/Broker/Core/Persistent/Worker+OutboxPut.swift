@@ -45,7 +45,7 @@ extension Worker {
             acknowledgeLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
         case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session, index)
         case .malformed, .staleOwner, .noSession, .notAuthorised, .superseded, .repeated,
-            .notLeader, nil:
+            .notLeader, .keyReused, nil:
             // It is unknown whether the message was stored. Disconnect without an acknowledgement,
             // so that the client reconnects and resends it.
             metrics.outcomesUnknown &+= 1

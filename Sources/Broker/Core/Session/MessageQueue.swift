@@ -17,6 +17,7 @@ package struct MessageQueue: ~Copyable {
     package var count: Int { items.count }
     package var isEmpty: Bool { items.isEmpty }
     package var first: QueuedMessage { items[0] }
+    package subscript(position: Int) -> QueuedMessage { items[position] }
 
     @inline(__always)
     package mutating func append(_ message: QueuedMessage) {

@@ -83,14 +83,21 @@ package enum InboxLimits {
     /// The maximum number of filters, intents, items or sequence numbers in any other command. Each
     /// also adds at most nine bytes to the result.
     package static let itemsPerCommandMax = 4096
-    /// The number of sessions after which one `expireTenant` command stops. The caller repeats the
-    /// command until no session is left.
-    package static let expireSessionsPerCommand = 10_000
-    /// The maximum number of sessions in one page of a listing.
+    /// The number of sessions after which one `expireTenant` command stops. A session with a long
+    /// queue counts as several.
+    package static let expireSessionsPerCommand = 256
+    /// The maximum number of items in one page of a listing, and the size in bytes after which a
+    /// page ends.
     package static let listPageMax = 1000
-    /// The number of sessions after which the scan for one page of a listing stops, whether they
-    /// match or not.
-    package static let listScanMax = 20_000
+    package static let listPageBytes = 1 << 20
+    /// The number of records and subscriptions after which the scan for one page of a listing
+    /// stops, whether they match or not.
+    package static let listScanMax = 8_192
+    /// The bytes of a payload that a `peek` query returns.
+    package static let previewPayloadBytes = 4_096
+
+    /// What a subscription counts towards `listPageBytes`.
+    package static func listedBytes(_ filter: [UInt8]) -> Int { filter.count + 128 }
 
     /// The maximum number of sessions that one `applyDue` call processes. The rest remain due.
     package static let dueSessionsPerApply = 256

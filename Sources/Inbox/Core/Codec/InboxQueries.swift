@@ -7,8 +7,6 @@ package enum InboxQuery: Equatable, Sendable {
     /// Claims a client ID. The response is sent once the claimant owns the ID. Safe to retry with
     /// the same token.
     case claim(ClaimQuery)
-    /// Lists the sessions of a tenant in key order.
-    case list(ListQuery)
     /// Returns the details of one session.
     case show(SessionName)
     /// Returns one page of a session's subscriptions, sorted by filter, omitting the first `skip`.
@@ -19,9 +17,18 @@ package enum InboxQuery: Equatable, Sendable {
     case progress(ProgressQuery)
     /// Returns the outcome of the QoS 2 publish with this packet ID.
     case outboxOutcome(SessionName, packetID: UInt16)
+    /// Lists the persistent sessions of a tenant that meet the criteria, in key order.
+    case search(ListQuery, SessionCriteria)
+    /// Lists the shared groups of a tenant in key order.
+    case groups(ListQuery)
+    /// Returns the messages of a session's or a group's queue, from a sequence number on.
+    case peek(SessionName, from: UInt64, limit: UInt32)
+    /// Returns the state of the publish with this idempotency key.
+    case keyedPublish(SessionName, key: [UInt8])
 
     enum Kind: UInt8 {
-        case claim = 1, list, show, subscriptions, owner, progress, outboxOutcome
+        case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
+        case groups, peek, keyedPublish
     }
 
     /// The encoded query.
@@ -32,11 +39,22 @@ package enum InboxQuery: Equatable, Sendable {
         case .claim(let claim):
             writer.append(Kind.claim.rawValue)
             claim.encode(into: &writer)
-        case .list(let list):
-            writer.append(Kind.list.rawValue)
-            writer.append(lengthPrefixed16: list.tenant)
-            writer.append(lengthPrefixed16: list.cursor)
-            writer.append(bigEndian: list.limit)
+        case .search(let list, let criteria):
+            writer.append(Kind.search.rawValue)
+            list.encode(into: &writer)
+            criteria.encode(into: &writer)
+        case .groups(let list):
+            writer.append(Kind.groups.rawValue)
+            list.encode(into: &writer)
+        case .peek(let session, let first, let limit):
+            writer.append(Kind.peek.rawValue)
+            session.encode(into: &writer)
+            writer.append(bigEndian: first)
+            writer.append(bigEndian: limit)
+        case .keyedPublish(let publisher, let key):
+            writer.append(Kind.keyedPublish.rawValue)
+            publisher.encode(into: &writer)
+            writer.append(lengthPrefixed16: key)
         case .show(let session):
             writer.append(Kind.show.rawValue)
             session.encode(into: &writer)
@@ -66,10 +84,10 @@ package enum InboxQuery: Equatable, Sendable {
         let query: InboxQuery =
             switch kind {
             case .claim: .claim(ClaimQuery(&fields))
-            case .list:
-                .list(
-                    ListQuery(
-                        tenant: fields.bytes16(), cursor: fields.bytes16(), limit: fields.u32()))
+            case .search: .search(ListQuery(&fields), SessionCriteria(&fields))
+            case .groups: .groups(ListQuery(&fields))
+            case .peek: .peek(SessionName(&fields), from: fields.u64(), limit: fields.u32())
+            case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))
@@ -128,6 +146,16 @@ package struct ListQuery: Equatable, Sendable {
         self.tenant = tenant
         self.cursor = cursor
         self.limit = limit
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(lengthPrefixed16: tenant)
+        writer.append(lengthPrefixed16: cursor)
+        writer.append(bigEndian: limit)
+    }
+
+    init(_ fields: inout FieldReader) {
+        self.init(tenant: fields.bytes16(), cursor: fields.bytes16(), limit: fields.u32())
     }
 }
 
@@ -201,7 +229,7 @@ package struct OwnerResponse: Equatable, Sendable {
     }
 }
 
-/// Describes a session in the responses to `list` and `show`.
+/// Describes a session in the responses to `search` and `show`.
 package struct SessionSummary: Equatable, Sendable {
     package var clientID: [UInt8] = []
     package var principal: [UInt8] = []
@@ -216,6 +244,8 @@ package struct SessionSummary: Equatable, Sendable {
     /// When the session expires unless the client reconnects, in range time. Zero if the session is
     /// attached or never expires.
     package var expiresAt = WallTime.zero
+    /// When the client disconnected. Zero if it is attached or the time is not known.
+    package var offlineSince = WallTime.zero
     /// When the session's delayed will is due, or zero if no will is pending.
     package var willDueAt = WallTime.zero
     package var hasWill = false
@@ -250,6 +280,7 @@ package struct SessionSummary: Equatable, Sendable {
         writer.append(bigEndian: outboxEntries)
         writer.append(bigEndian: inboundPacketIDs)
         writer.append(bigEndian: openIntents)
+        writer.append(bigEndian: offlineSince.milliseconds)
     }
 
     init(_ fields: inout FieldReader) {
@@ -273,30 +304,12 @@ package struct SessionSummary: Equatable, Sendable {
         outboxEntries = fields.u32()
         inboundPacketIDs = fields.u32()
         openIntents = fields.u32()
+        offlineSince = fields.time()
     }
 
     /// Decodes the response to `show`. Returns nil if the session does not exist.
     package static func decode(_ bytes: [UInt8]) -> SessionSummary? {
         InboxResult.decode(bytes) { SessionSummary(&$0) }
-    }
-}
-
-/// The response to a `list` query.
-package struct ListResponse: Equatable, Sendable {
-    package var sessions: [SessionSummary]
-    /// The start of the next page, which may be in the next range. Empty at the end of the last
-    /// range.
-    package var cursor: [UInt8]
-
-    package static func decode(_ bytes: [UInt8]) -> ListResponse? {
-        InboxResult.decode(bytes) {
-            ListResponse(sessions: $0.list16 { SessionSummary(&$0) }, cursor: $0.bytes16())
-        }
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: sessions) { $1.encode(into: &$0) }
-        writer.append(lengthPrefixed16: cursor)
     }
 }
 

@@ -304,8 +304,8 @@ package struct OutboxPutResult: Equatable, Sendable {
     }
 }
 
-/// A result that is a single number: the sessions that `expireTenant` changed, the incarnation of a
-/// joined group, or the members that remain after `groupLeave`.
+/// A result that is a single number: the incarnation of a joined group, or the members that remain
+/// after `groupLeave`.
 package struct NumberResult: Equatable, Sendable {
     package var number: UInt64
 

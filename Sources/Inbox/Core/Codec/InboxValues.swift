@@ -26,6 +26,8 @@ package enum InboxStatus: UInt8, Sendable, CaseIterable {
     /// The message was stored, but the outbox is more than half full. The response to the publisher
     /// should be delayed a little.
     case crowded = 10
+    /// The idempotency key is recorded for a different message. Nothing was added.
+    case keyReused = 11
 }
 
 /// What happens to a message that arrives at a full queue.

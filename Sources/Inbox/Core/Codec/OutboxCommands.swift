@@ -73,6 +73,9 @@ package struct OutboxPublishCommand: Equatable, Sendable {
     /// A repeat of the key within `InboxLimits.idempotencyMilliseconds` is deduplicated.
     package var idempotencyKey: [UInt8]
     package var record: [UInt8]
+    /// A hash of the message, which detects that a key is used for two different messages. It is
+    /// encoded last, and omitted if it is 0.
+    package var fingerprint: UInt64 = 0
 
     package init(publisher: SessionName, idempotencyKey: [UInt8], record: [UInt8]) {
         self.publisher = publisher
@@ -84,12 +87,16 @@ package struct OutboxPublishCommand: Equatable, Sendable {
         publisher.encode(into: &writer)
         writer.append(lengthPrefixed16: idempotencyKey)
         writer.append(bytes32: record)
+        if fingerprint != 0 { writer.append(bigEndian: fingerprint) }
     }
 
     init(_ fields: inout FieldReader) {
         publisher = SessionName(&fields)
         idempotencyKey = fields.bytes16()
         record = fields.bytes32()
+        guard fields.remaining > 0 else { return }
+        fingerprint = fields.u64()
+        if fingerprint == 0 { fields.fail() }
     }
 }
 

@@ -295,23 +295,28 @@ package struct TerminateCommand: Equatable, Sendable {
     }
 }
 
-/// Makes every offline session of a tenant in this range expire within `seconds`.
+/// Ends some of a tenant's sessions that have been offline for at least `idleSeconds`. The result
+/// (`ExpiryResult`) names the `firstBucket` of the next command.
 package struct ExpireTenantCommand: Equatable, Sendable {
     package var tenant: [UInt8]
-    package var seconds: UInt32
+    package var idleSeconds: UInt32
+    package var firstBucket: UInt16
 
-    package init(tenant: [UInt8], seconds: UInt32) {
+    package init(tenant: [UInt8], idleSeconds: UInt32, firstBucket: UInt16) {
         self.tenant = tenant
-        self.seconds = seconds
+        self.idleSeconds = idleSeconds
+        self.firstBucket = firstBucket
     }
 
     func encode(into writer: inout ByteWriter) {
         writer.append(lengthPrefixed16: tenant)
-        writer.append(bigEndian: seconds)
+        writer.append(bigEndian: idleSeconds)
+        writer.append(bigEndian: firstBucket)
     }
 
     init(_ fields: inout FieldReader) {
         tenant = fields.bytes16()
-        seconds = fields.u32()
+        idleSeconds = fields.u32()
+        firstBucket = fields.u16()
     }
 }

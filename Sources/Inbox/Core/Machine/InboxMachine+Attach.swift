@@ -180,8 +180,7 @@ extension InboxMachine {
     private func startExpiryInterval(_ index: Int32) {
         let session = sessions[index]
         let seconds = session.pointee.expirySeconds
-        session.pointee.expiresAt =
-            seconds == .max ? 0 : time.advanced(bySeconds: UInt64(seconds)).milliseconds
+        session.pointee.expiresAt = time.advanced(bySeconds: UInt64(seconds)).milliseconds
     }
 
     /// Ends a persistent session: removes its queue and replaces its subscriptions with intents
@@ -249,33 +248,5 @@ extension InboxMachine {
         setAttached(index, nil)
         putMetaOrRemove(index, output)
         output.result.append(status: .ok)
-    }
-
-    /// Processes whole buckets until the per-command limit is reached, so that all replicas stop at
-    /// the same record.
-    func expireTenant(
-        _ command: ExpireTenantCommand, _ position: ApplyPosition, _ output: MachineOutput
-    ) {
-        let at = time.advanced(bySeconds: UInt64(command.seconds)).milliseconds
-        var changed: [Int32] = []
-        if let tenant = tenants.find(command.tenant) {
-            for bucket in 0..<65_536 where changed.count < InboxLimits.expireSessionsPerCommand {
-                sessions.forEach(inBucket: bucket) { index in
-                    let session = sessions[index]
-                    guard session.pointee.tenant == tenant, session.pointee.kind == .stored,
-                        session.pointee.connection < 0,
-                        session.pointee.expiresAt == 0 || session.pointee.expiresAt > at
-                    else { return }
-                    changed.append(index)
-                }
-            }
-        }
-        for index in changed {
-            sessions[index].pointee.expiresAt = max(at, 1)
-            schedule(index)
-            putMeta(index, output)
-        }
-        output.result.append(status: .ok)
-        output.result.append(bigEndian: UInt64(changed.count))
     }
 }

@@ -12,8 +12,7 @@ extension InboxMachine {
     /// other finished entry.
     func due(_ index: Int32) -> UInt64 {
         let session = sessions[index]
-        var due = UInt64.max
-        if session.pointee.expiresAt != 0 { due = session.pointee.expiresAt }
+        var due = session.pointee.expiryDeadline ?? .max
         if session.pointee.connection < 0, let next = session.pointee.queue?.nextExpiry,
             next != .max
         {
@@ -80,7 +79,7 @@ extension InboxMachine {
             settleDueWill(index, position, output)
             changesMeta = true
         }
-        if session.pointee.expiresAt != 0, session.pointee.expiresAt <= now {
+        if let deadline = session.pointee.expiryDeadline, deadline <= now {
             endSession(index, position, output, .sessionExpired)
             changesMeta = true
         }

@@ -81,7 +81,8 @@ extension InboxMachine {
             let extras = extras(index)
             let mark = SessionExtras.IdempotencyMark(
                 key: [UInt8](suffix.slice(suffix.remaining)), sequence: row.u64(),
-                expiresAt: row.u64())
+                expiresAt: row.u64(), fingerprint: row.remaining > 0 ? row.u64() : 0,
+                isQueueFull: row.remaining > 0 && row.flag())
             let at = extras.idempotency.firstIndex {
                 ($0.expiresAt, $0.sequence) > (mark.expiresAt, mark.sequence)
             }

@@ -79,7 +79,8 @@ extension InboxMachine {
         let extras = extras(index)
         var item = OutboxPutResult.Item(status: .ok, sequence: 0)
         if let known = extras.idempotency.first(where: { $0.key == command.idempotencyKey }) {
-            item = .init(status: .duplicate, sequence: known.sequence)
+            let isSame = known.fingerprint == command.fingerprint
+            item = .init(status: isSame ? .duplicate : .keyReused, sequence: known.sequence)
         } else if extras.outbox.count >= InboxLimits.outboxEntriesMax
             || extras.idempotency.count >= InboxLimits.idempotencyKeysMax
         {
@@ -90,7 +91,7 @@ extension InboxMachine {
                     index, willNumber: 0, byteCount: UInt32($0.count), record: $0, position,
                     output)
             }
-            remember(index, command.idempotencyKey, item.sequence, output)
+            remember(index, command, item.sequence, output)
         }
         putMetaOrRemove(index, output)
         output.result.append(status: .ok)
@@ -98,16 +99,14 @@ extension InboxMachine {
     }
 
     private func remember(
-        _ index: Int32, _ idempotencyKey: [UInt8], _ sequence: UInt64, _ output: MachineOutput
+        _ index: Int32, _ command: OutboxPublishCommand, _ sequence: UInt64, _ output: MachineOutput
     ) {
         let expiresAt = time.milliseconds + InboxLimits.idempotencyMilliseconds
-        extras(index).idempotency.append(
-            .init(key: idempotencyKey, sequence: sequence, expiresAt: expiresAt))
-        beginKey(index, .idempotency, idempotencyKey)
-        beginValue()
-        value.append(bigEndian: sequence)
-        value.append(bigEndian: expiresAt)
-        put(output)
+        let mark = SessionExtras.IdempotencyMark(
+            key: command.idempotencyKey, sequence: sequence, expiresAt: expiresAt,
+            fingerprint: command.fingerprint)
+        extras(index).idempotency.append(mark)
+        putIdempotencyKey(index, mark, output)
         schedule(index)
     }
 

@@ -39,6 +39,7 @@ extension InboxMachine {
     ) {
         let session = sessions[index]
         guard let extras = session.pointee.extras, extras.isInOutbox(sequence) else { return }
+        if isQueueFull { recordKeyedRefusal(index, sequence, output) }
         var outcome = OutboxOutcome(sequence: sequence, state: .accepted)
         if isQueueFull, let at = extras.inbound.firstIndex(where: { $0.sequence == sequence }),
             extras.inbound[at].refusal == .possible
@@ -86,7 +87,7 @@ extension SessionExtras {
     /// Packet ids that wait for their PUBREL.
     var openPacketIDs: [UInt16] { inbound.filter { $0.refusal != .refused }.map(\.packetID) }
 
-    fileprivate func isInOutbox(_ sequence: UInt64) -> Bool {
+    func isInOutbox(_ sequence: UInt64) -> Bool {
         outbox.first { $0.sequence >= sequence }?.sequence == sequence
     }
 }

@@ -16,7 +16,8 @@ extension InboxMachine {
             summary.owner = connections[pointer: session.pointee.connection].pointee.address
         }
         summary.expirySeconds = session.pointee.expirySeconds
-        summary.expiresAt = WallTime(milliseconds: session.pointee.expiresAt)
+        summary.expiresAt = WallTime(milliseconds: session.pointee.expiryDeadline ?? 0)
+        summary.offlineSince = WallTime(milliseconds: session.pointee.offlineSince ?? 0)
         summary.subscriptionCount = session.pointee.subscriptionCount
         summary.limits = session.pointee.limits
         if let queue = session.pointee.queue {
@@ -52,61 +53,5 @@ extension InboxMachine {
             // A filter can have 65,535 bytes. This page size fits two filters of that length.
             subscriptionPage(index, skip: skip, bytesMax: 160 << 10).encode(into: &writer)
         }
-    }
-
-    /// Lists sessions ordered by bucket, and by client ID within a bucket. The cursor is the bucket
-    /// at which to continue, followed by the last client ID returned if that bucket is unfinished.
-    /// The cursor therefore starts with a routing key for the right range, even if ranges split
-    /// between two pages.
-    func list(_ list: ListQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
-        var response = ListResponse(
-            sessions: [], cursor: endBucket.map(InboxKeys.bucketStart) ?? [])
-        let end = endBucket.map(Int.init) ?? 65_536
-        let limit = max(1, min(Int(list.limit), InboxLimits.listPageMax))
-        var bucket =
-            list.cursor.count >= 2 ? Int(list.cursor[0]) << 8 | Int(list.cursor[1]) : 0
-        var behind = Array(list.cursor.dropFirst(2))
-        let tenant = tenants.find(list.tenant)
-        var scanned = 0
-        while let tenant, bucket < end {
-            let found = sessionsOfBucket(bucket, tenant, behind: behind, &scanned)
-            response.sessions += found.prefix(limit - response.sessions.count).map {
-                summary($0.index)
-            }
-            if response.sessions.count == limit, let last = response.sessions.last {
-                response.cursor = InboxKeys.bucketStart(UInt16(bucket)) + last.clientID
-                break
-            }
-            behind = []
-            bucket += 1
-            if scanned >= InboxLimits.listScanMax, bucket < end {
-                response.cursor = InboxKeys.bucketStart(UInt16(bucket))
-                break
-            }
-        }
-        output.respond(ticket) { writer in
-            writer.append(status: .ok)
-            response.encode(into: &writer)
-        }
-    }
-
-    /// Returns a tenant's sessions in one bucket whose client IDs sort after `behind`, in order.
-    private func sessionsOfBucket(
-        _ bucket: Int, _ tenant: UInt32, behind: [UInt8], _ scanned: inout Int
-    ) -> [(clientID: [UInt8], index: Int32)] {
-        var found: [(clientID: [UInt8], index: Int32)] = []
-        sessions.forEach(inBucket: bucket) { index in
-            scanned += 1
-            let session = sessions[index]
-            let kind = session.pointee.kind
-            guard session.pointee.tenant == tenant, kind == .stored || kind == .willOnly else {
-                return
-            }
-            let clientID = [UInt8](session.pointee.bytes.clientID)
-            if behind.isEmpty || behind.lexicographicallyPrecedes(clientID) {
-                found.append((clientID, index))
-            }
-        }
-        return found.sorted { $0.clientID.lexicographicallyPrecedes($1.clientID) }
     }
 }

@@ -166,7 +166,12 @@ package final class InboxMachine: RangeMachine {
         query.withUnsafeBytes { raw in
             switch InboxQuery.decode(raw) {
             case .claim(let claim): self.claim(claim, ticket, output)
-            case .list(let list): self.list(list, ticket, output)
+            case .search(let list, let criteria): search(list, criteria, ticket, output)
+            case .groups(let list): groups(list, ticket, output)
+            case .peek(let session, let first, let limit):
+                peek(session, from: first, limit: Int(limit), ticket, output)
+            case .keyedPublish(let publisher, let key):
+                keyedPublish(publisher, key: key, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
                 subscriptions(session, skip: Int(skip), ticket, output)
@@ -231,6 +236,7 @@ package final class InboxMachine: RangeMachine {
         readBytes -= read.byteCount
         // Serve the waiting records before this one requests its next page.
         pumpWaiting(output)
+        if case .peek(let peek) = read.purpose { completePeek(peek, values, output) }
         let index = read.parts.session
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {
@@ -239,6 +245,7 @@ package final class InboxMachine: RangeMachine {
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
+        case .peek: break
         }
     }
 
@@ -289,6 +296,8 @@ struct PendingRead {
         case group([EntryRead])
         /// Rows of paged entries, from this sequence on.
         case pagedEntries(first: UInt64)
+        /// Messages for an operator. The response is sent even if the record is gone.
+        case peek(PendingPeek)
     }
 
     /// The parts of the record that requested the read. They hold the record's index for as long as

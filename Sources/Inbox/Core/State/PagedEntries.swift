@@ -89,6 +89,20 @@ final class PagedEntries {
         return (first..<end, pages + 1)
     }
 
+    /// The exclusive end of the page that holds a paged entry.
+    func pageEnd(after sequence: UInt64) -> UInt64 { pageEnds.first { $0 > sequence } ?? end }
+
+    /// The index of a paged entry's shared body, or -1.
+    func sharedBody(of sequence: UInt64) -> Int32 {
+        var (low, high) = (sharedBodies.startIndex, sharedBodies.endIndex)
+        while low < high {
+            let middle = (low + high) / 2
+            if sharedBodies[middle].sequence == sequence { return sharedBodies[middle].body }
+            if sharedBodies[middle].sequence < sequence { low = middle + 1 } else { high = middle }
+        }
+        return -1
+    }
+
     /// Remaps the entries' shared body indices to another body table.
     func replaceBodies(_ replacement: (Int32) -> Int32) {
         for index in sharedBodies.indices {

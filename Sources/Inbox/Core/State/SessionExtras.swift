@@ -80,6 +80,9 @@ final class SessionExtras {
         var key: [UInt8]
         var sequence: UInt64
         var expiresAt: UInt64
+        /// See `OutboxPublishCommand.fingerprint`.
+        var fingerprint: UInt64 = 0
+        var isQueueFull = false
     }
 
     /// A group's QoS 2 message that is durably assigned to one member.

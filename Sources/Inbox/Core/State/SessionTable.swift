@@ -32,8 +32,8 @@ struct Session: ~Copyable {
     private var messagesMax: UInt32 = 0
     private var storedBytesMax: UInt32 = 0
     var subscriptionCount: UInt32 = 0
-    /// When the session expires, in milliseconds of range time. 0 if it is attached or never
-    /// expires.
+    /// The time of the disconnection plus `expirySeconds`, in milliseconds of range time. 0 if the
+    /// session is attached, or if it never expires and was stored by an earlier release.
     var expiresAt: UInt64 = 0
     /// The sequence number of the next entry, starting at 1.
     var nextSequence: UInt64 = 1
@@ -78,6 +78,15 @@ struct Session: ~Copyable {
     /// session's client or a member of the group.
     var hasConnectedSubscriber: Bool {
         connection >= 0 || kind == .group && extras?.hasConnectedMember == true
+    }
+
+    /// When the session expires. Nil if it is attached or never expires.
+    var expiryDeadline: UInt64? { expiresAt == 0 || expirySeconds == .max ? nil : expiresAt }
+
+    /// When the client disconnected, in milliseconds of range time. Nil if it is attached or the
+    /// time is not known.
+    var offlineSince: UInt64? {
+        expiresAt == 0 ? nil : expiresAt - min(expiresAt, UInt64(expirySeconds) * 1_000)
     }
 
     /// Whether entries can be inserted.

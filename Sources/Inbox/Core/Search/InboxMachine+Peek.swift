@@ -1,0 +1,99 @@
+import Base
+import KV
+
+/// A page of a queue whose rows are being read for a `peek` query.
+struct PendingPeek {
+    var ticket: QueryTicket
+    var entries: [EntryRead]
+    /// The flags of each entry, or nil if only its row has them.
+    var flags: [UInt8?]
+    var next: UInt64
+}
+
+/// Reads the messages of a session's or a group's queue without changing the queue.
+extension InboxMachine {
+    func peek(
+        _ name: SessionName, from first: UInt64, limit: Int, _ ticket: QueryTicket,
+        _ output: MachineOutput
+    ) {
+        let index = find(name)
+        guard index >= 0, sessions[index].pointee.hasQueue else {
+            return output.respond(ticket) { $0.append(status: .noSession) }
+        }
+        guard hasRoomForRead else { return output.respond(ticket) { $0.append(status: .crowded) } }
+        var page = EntryPage()
+        var peek = PendingPeek(ticket: ticket, entries: [], flags: [], next: 0)
+        if let queue = sessions[index].pointee.queue {
+            let limit = max(1, min(limit, InboxLimits.listPageMax))
+            select(queue, of: index, from: first, limit: limit, &page, &peek)
+        }
+        peek.entries = page.entries
+        guard !page.keys.isEmpty else { return completePeek(peek, [], output) }
+        _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
+    }
+
+    /// Selects the entries of one page. They come from one of the three parts of the queue: the
+    /// resident entries, the paged ones, or the recent ones.
+    private func select(
+        _ queue: SessionQueue, of index: Int32, from first: UInt64, limit: Int,
+        _ page: inout EntryPage, _ peek: inout PendingPeek
+    ) {
+        var entries = queue.entries[queue.firstIndex(atOrAfter: first)...]
+        peek.next = queue.paged?.first ?? 0
+        if entries.isEmpty, let paged = queue.paged {
+            let start = max(first, paged.first)
+            guard start >= paged.end else {
+                return select(paged, of: index, from: start, limit: limit, &page, &peek)
+            }
+            entries = paged.recent.dropFirst(Int(clamping: start - paged.end))
+            peek.next = 0
+        }
+        let isGroup = sessions[index].pointee.kind == .group
+        for entry in entries {
+            guard page.entries.count < limit, page.bytes < InboxLimits.listPageBytes else {
+                return peek.next = entry.sequence
+            }
+            // A session no longer has the message of an entry that only awaits PUBCOMP.
+            guard !entry.isRemoved, isGroup || !entry.isReleased else { continue }
+            add(entry, of: index, to: &page)
+            peek.flags.append(entry.flags)
+        }
+    }
+
+    /// Selects paged entries. Their sizes are not in memory, so a page of the index bounds the read.
+    private func select(
+        _ paged: PagedEntries, of index: Int32, from start: UInt64, limit: Int,
+        _ page: inout EntryPage, _ peek: inout PendingPeek
+    ) {
+        let end = min(paged.pageEnd(after: start), start + UInt64(limit))
+        for sequence in start..<end {
+            // `hasIDs` makes the page include the entry's own row, which holds its flags.
+            let entry = SessionQueue.Entry(
+                sequence: sequence, expiresAt: 0, body: paged.sharedBody(of: sequence),
+                byteCount: 0, flags: SessionQueue.Entry.hasIDs)
+            add(entry, of: index, to: &page)
+            peek.flags.append(nil)
+        }
+        page.bytes = InboxLimits.indexPageBytes
+        peek.next = end < paged.end || !paged.recent.isEmpty ? end : 0
+    }
+
+    /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
+    func completePeek(_ peek: PendingPeek, _ values: [[UInt8]?], _ output: MachineOutput) {
+        var response = PeekResponse(next: peek.next)
+        for (read, known) in zip(peek.entries, peek.flags) {
+            let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
+            let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
+            guard let record, let flags = known ?? row?.flags else { continue }
+            let preview = record.withUnsafeBytes {
+                MessagePreview(
+                    record: RawSpan(_unsafeBytes: $0), qos: flags & 3, retain: flags & 4 != 0)
+            }
+            if let preview { response.messages.append(preview) }
+        }
+        output.respond(peek.ticket) { writer in
+            writer.append(status: .ok)
+            response.encode(into: &writer)
+        }
+    }
+}
