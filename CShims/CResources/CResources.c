@@ -9,6 +9,11 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/messages.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/sessions.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/subscriptions.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/tenants.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/users.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/rules.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/bans.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/keys.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/cluster.json" suffix(, 0, )
 };
 

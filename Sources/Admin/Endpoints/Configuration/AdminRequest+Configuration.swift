@@ -1,0 +1,161 @@
+import Base
+import Broker
+import Foundation
+import HTTPTypes
+import Policy
+
+/// What the endpoints of the replicated configuration share: its view, conditions and changes.
+extension AdminRequest {
+    var configurationStore: ConfigurationStore { client.adminGateway.configuration }
+
+    /// The current time, for expiry and creation times.
+    var wallTime: WallTime {
+        WallTime(milliseconds: UInt64(max(Date().timeIntervalSince1970, 0) * 1_000))
+    }
+
+    /// This node's view, unless it may still lack changes from before the node started.
+    func storedConfiguration() throws(Problem) -> StoredConfiguration {
+        guard configurationStore.isCurrent else {
+            throw Problem(
+                .serviceUnavailable, "starting",
+                "the node has not loaded the cluster's configuration yet; retry, or use another node"
+            ).retryAfterOneSecond
+        }
+        return configurationStore.snapshot
+    }
+
+    // MARK: Tenants
+
+    /// Returns the tenant that the body or the query names, or else that of the caller's key. Nil
+    /// stands for the whole cluster, and only a caller without a tenant gets it.
+    func tenantOrCluster(inBody named: String? = nil) throws(Problem) -> TenantName? {
+        if let named, let inQuery = query("tenant"), named != inQuery {
+            throw .badRequest(
+                "tenantInvalid", "the body and the query name different tenants; remove one")
+        }
+        let text = named ?? query("tenant")
+        return text == nil && caller.tenant == nil ? nil : try tenant(named: text)
+    }
+
+    /// Responds with the page of records that the query selects.
+    func page<Record: StoredRecord>(
+        of type: Record.Type, in scope: StoredConfiguration.Scope, limitMax: Int = .max,
+        _ view: (Versioned<Record>) -> some Encodable
+    ) throws(Problem) -> APIResponse {
+        let (limit, cursor) = (min(try limit(), limitMax), try PageCursor(query("cursor")))
+        let page = try storedConfiguration().page(
+            of: type, in: scope, prefix: query("prefix") ?? "", cursor: cursor.inner, limit: limit)
+        let next = page.cursor.isEmpty ? nil : PageCursor(inner: page.cursor)
+        return .json(Page(page.items.map(view), cursor: next))
+    }
+
+    // MARK: Changes
+
+    /// The condition in `If-Match` or `If-None-Match`; `always` if the request has neither.
+    func condition() throws(Problem) -> StoredChange.Condition {
+        switch (headers[.ifMatch], headers[.ifNoneMatch]) {
+        case (nil, nil): return .always
+        case (nil, "*"?): return .absent
+        case ("*"?, nil): return .present
+        case (let tag?, nil):
+            if let revision = UInt64(tag.dropFirst().dropLast()), tag.first == "\"",
+                tag.last == "\""
+            {
+                return .revision(revision)
+            }
+        case (_, _?): break
+        }
+        throw .badRequest(
+            "conditionInvalid",
+            "send either If-Match with * or one ETag in double quotes, or If-None-Match: *")
+    }
+
+    /// Applies a batch. Returns nil if one of its conditions does not hold.
+    func change(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
+        let response = await client.ask(.changeConfiguration(batch), .any(0))
+        if case .refused(let failure) = response { throw Problem(changeRefused: failure) }
+        guard case .configurationChanged(let outcome) = response else {
+            throw Problem(changeRefused: .unknown)
+        }
+        switch outcome {
+        case .applied(let revision, let existed):
+            return AppliedChange(revision: revision, existed: existed)
+        case .conflict: return nil
+        case .full(let index):
+            let kind = batch[min(index, batch.count - 1)].key.kind
+            throw .quota(
+                "the limit of \(StoredLimits.countMax(of: kind)) records of kind '\(kind)' or of "
+                    + "\(StoredLimits.bytesMax >> 30) GiB in total is reached; delete some")
+        }
+    }
+
+    /// Creates or replaces a record under the request's condition. `subject` names it in errors.
+    func put(_ record: some StoredRecord, _ subject: String) async throws(Problem) -> AppliedChange
+    {
+        let put = try StoredChange.checkedPut(record, if: condition())
+        guard let applied = try await change([put]) else { throw .conditionFailed(subject) }
+        return applied
+    }
+
+    /// Deletes a record that exists, under the request's condition.
+    func delete(_ key: StoredKey, _ subject: String) async throws(Problem) -> APIResponse {
+        let condition = try condition()
+        guard condition != .absent else {
+            throw .badRequest("conditionInvalid", "If-None-Match does not apply to DELETE")
+        }
+        let isPlain = condition == .always
+        guard try await change([.delete(key, if: isPlain ? .present : condition)]) != nil else {
+            throw isPlain ? .notFound(subject) : .conditionFailed(subject)
+        }
+        return .nothing
+    }
+
+    /// Applies the batch of an import, which has no conditions.
+    func importBatch(_ batch: [StoredChange]) async throws(Problem) -> ImportSummary {
+        let existed = batch.isEmpty ? [] : try await change(batch)?.existed ?? []
+        return ImportSummary(created: existed.count { !$0 }, replaced: existed.count { $0 })
+    }
+}
+
+/// The result of a batch that was applied.
+struct AppliedChange {
+    let revision: UInt64
+    /// For each change, whether its record existed before.
+    let existed: [Bool]
+
+    /// The response for a batch with one record.
+    func response(_ view: some Encodable) -> APIResponse {
+        .versioned(view, revision, status: existed == [false] ? .created : .ok)
+    }
+}
+
+/// The response to an import.
+struct ImportSummary: Encodable {
+    let created: Int
+    let replaced: Int
+    var skipped: Int?
+    var warnings: [String]?
+}
+
+extension StoredChange {
+    static func checkedPut(
+        _ record: some StoredRecord, if condition: Condition = .always
+    ) throws(Problem) -> StoredChange {
+        do {
+            return try .put(record, if: condition)
+        } catch {
+            throw .invalidRecord(error.description)
+        }
+    }
+}
+
+extension APIResponse {
+    /// A record with its revision as the ETag.
+    static func versioned(
+        _ view: some Encodable, _ revision: UInt64?, status: HTTPResponse.Status = .ok
+    ) -> APIResponse {
+        var response = json(view, status: status)
+        if let revision { response.headers.append((name: .eTag, value: "\"\(revision)\"")) }
+        return response
+    }
+}

@@ -1,0 +1,156 @@
+import Base
+import Policy
+
+/// Endpoints for the stored bans. A ban is identified by its target and its tenant.
+enum BanEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/bans", role: .viewer, scope: .tenant, list),
+        Route("POST", "/api/v1/bans", role: .operator, scope: .tenant, create),
+        Route("DELETE", "/api/v1/bans", role: .operator, scope: .tenant, delete),
+        Route("POST", "/api/v1/import/bans", role: .operator, scope: .tenant, importBans),
+    ]
+
+    /// 100 years, and the end of the year 9999.
+    private static let durationSecondsMax = 3_153_600_000
+    private static let expiresAtMax = 253_402_300_799_999
+
+    private struct Body: Decodable {
+        var client: String?
+        var user: String?
+        var address: String?
+        var network: String?
+        var tenant: String?
+        var durationSeconds: Int?
+        var expiresAt: Int?
+        var reason: String?
+
+        func target() throws(Problem) -> StoredBan.Target {
+            guard [client, user, address, network].count(where: { $0 != nil }) == 1 else {
+                throw .invalidRecord(
+                    "give exactly one of 'client', 'user', 'address' and 'network'")
+            }
+            if let client { return .client(client) }
+            if let user { return .user(user) }
+            guard let parsed = IPNetwork(address ?? network ?? ""), address?.contains("/") != true
+            else {
+                throw .invalidRecord(
+                    "write an 'address' like 203.0.113.9, or a 'network' like 203.0.113.0/24")
+            }
+            return .network(parsed)
+        }
+
+        func ban(in tenant: TenantName?, now: WallTime) throws(Problem) -> StoredBan {
+            var ban = StoredBan(tenant: tenant, target: try target(), reason: reason ?? "")
+            guard durationSeconds == nil || expiresAt == nil else {
+                throw .invalidRecord("give only one of 'durationSeconds' and 'expiresAt'")
+            }
+            if let seconds = durationSeconds {
+                guard (1...durationSecondsMax).contains(seconds) else {
+                    throw .member("durationSeconds", "an integer from 1 to \(durationSecondsMax)")
+                }
+                ban.until = WallTime(milliseconds: now.milliseconds + UInt64(seconds) * 1_000)
+            } else if let expiresAt {
+                guard (0...expiresAtMax).contains(expiresAt) else {
+                    throw .member("expiresAt", "an integer from 0 to \(expiresAtMax)")
+                }
+                ban.until = WallTime(milliseconds: UInt64(expiresAt))
+            }
+            return ban
+        }
+    }
+
+    private struct ImportBody: Decodable {
+        var bans: [Body]
+    }
+
+    private struct View: Encodable {
+        var client: String?
+        var user: String?
+        var address: String?
+        var network: String?
+        let tenant: String?
+        let expiresAt: UInt64?
+        let reason: String?
+        let revision: UInt64
+
+        init(_ ban: StoredBan, _ revision: UInt64) {
+            switch ban.target {
+            case .client(let name): client = name
+            case .user(let name): user = name
+            case .network(let banned) where banned.prefixCount == 128: address = "\(banned.address)"
+            case .network(let banned): network = banned.description
+            }
+            tenant = ban.tenant?.text
+            expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
+            reason = ban.reason.isEmpty ? nil : ban.reason
+            self.revision = revision
+        }
+    }
+
+    private static func subject(_ target: StoredBan.Target, _ tenant: TenantName?) -> String {
+        let name =
+            switch target {
+            case .client(let name): "client '\(name)'"
+            case .user(let name): "user '\(name)'"
+            case .network(let network): "network \(network)"
+            }
+        return "the ban of \(name) in \(tenant.owner)"
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "limit", "cursor")
+        let tenant = try request.tenantOrCluster()
+        return try request.page(of: StoredBan.self, in: tenant == nil ? .all : .only(tenant)) {
+            View($0.record, $0.revision)
+        }
+    }
+
+    static func create(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        _ = try request.tenantOrCluster()
+        let (body, now) = (try request.decode(Body.self), request.wallTime)
+        let ban = try body.ban(in: request.tenantOrCluster(inBody: body.tenant), now: now)
+        guard ban.until > now else {
+            throw .invalidRecord("'expiresAt' is in the past; give milliseconds since 1970")
+        }
+        if let problem = ban.problem { throw .invalidRecord(problem) }
+        let subject = subject(ban.target, ban.tenant)
+        request.audit.describe(subject)
+        let applied = try await request.put(ban, subject)
+        return applied.response(View(ban, applied.revision))
+    }
+
+    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "client", "user", "address", "network")
+        let tenant = try request.tenantOrCluster()
+        let target = try Body(
+            client: request.query("client"), user: request.query("user"),
+            address: request.query("address"), network: request.query("network")
+        ).target()
+        if let problem = StoredBan(tenant: tenant, target: target).problem {
+            throw .invalidRecord(problem)
+        }
+        return try await request.delete(.ban(target, in: tenant), subject(target, tenant))
+    }
+
+    static func importBans(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (standard, now) = (try request.tenantOrCluster(), request.wallTime)
+        let items = try request.decode(ImportBody.self).bans
+        try Problem.checkImportSize("bans", items.count)
+        var batch: [StoredChange] = []
+        for (index, item) in items.enumerated() {
+            do throws(Problem) {
+                let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
+                let ban = try item.ban(in: tenant, now: now)
+                if ban.until > now { batch.append(try .checkedPut(ban)) }
+            } catch {
+                throw error.about("bans", index)
+            }
+        }
+        request.audit.describe("\(batch.count) bans")
+        var summary = try await request.importBatch(batch)
+        summary.skipped = items.count - batch.count
+        return .json(summary)
+    }
+}

@@ -1,0 +1,115 @@
+import Base
+import Foundation
+import HTTPTypes
+import Policy
+
+/// Endpoints for the stored API keys. Only a key's digest is stored, so only the response that
+/// creates a key contains it.
+enum KeyEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/keys", role: .admin, scope: .tenant, list),
+        Route("POST", "/api/v1/keys", role: .admin, scope: .tenant, create),
+        Route("GET", "/api/v1/keys/{name}", role: .admin, scope: .tenant, show),
+        Route("DELETE", "/api/v1/keys/{name}", role: .admin, scope: .tenant, delete),
+    ]
+
+    private static let secretBytes = 32
+
+    private struct Body: Decodable {
+        var name: String
+        var role: APIRole
+        var tenant: String?
+        var sha256: String?
+    }
+
+    private struct View: Encodable {
+        let name: String
+        let role: APIRole
+        let tenant: String?
+        let createdAt: UInt64
+        let revision: UInt64
+        var key: String?
+        var warnings: [String]?
+
+        init(_ stored: StoredAPIKey, _ revision: UInt64) {
+            name = stored.name
+            role = stored.role
+            tenant = stored.tenant?.text
+            createdAt = stored.createdAt.milliseconds
+            self.revision = revision
+        }
+    }
+
+    private static func subject(_ name: String, _ tenant: TenantName?) -> String {
+        "stored key '\(name)' of \(tenant.owner)"
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "limit", "cursor")
+        let tenant = try request.tenantOrCluster()
+        return try request.page(of: StoredAPIKey.self, in: tenant == nil ? .all : .only(tenant)) {
+            View($0.record, $0.revision)
+        }
+    }
+
+    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
+        guard let found = try request.storedConfiguration().apiKey(name, in: tenant) else {
+            throw .notFound(subject(name, tenant))
+        }
+        return .versioned(View(found.record, found.revision), found.revision)
+    }
+
+    static func create(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        _ = try request.tenantOrCluster()
+        let body = try request.decode(Body.self)
+        let tenant = try request.tenantOrCluster(inBody: body.tenant)
+        try request.caller.requireAccess(ofKeyWith: body.role, tenant: tenant)
+        let secret =
+            "apus_" + SecureRandom.bytes(secretBytes).map { String(format: "%02x", $0) }.joined()
+        var digest = StoredAPIKey.digest(of: secret)
+        if let text = body.sha256 {
+            // A tenant that could choose a digest could take over the callers of another key.
+            try request.caller.requireCluster("importing a key by its digest")
+            digest = try parse(digest: text)
+        }
+        let key = StoredAPIKey(
+            tenant: tenant, name: body.name, role: body.role, digest: digest,
+            createdAt: request.wallTime)
+        let put = try StoredChange.checkedPut(key, if: .absent)
+        request.audit.describe("\(subject(key.name, tenant)) with role \(key.role.rawValue)")
+        guard let applied = try await request.change([put]) else {
+            throw Problem(
+                .conflict, "keyExists",
+                "\(subject(key.name, tenant)) exists; delete it or choose another name")
+        }
+        var view = View(key, applied.revision)
+        view.key = body.sha256 == nil ? secret : nil
+        if request.caller.source == .local {
+            view.warnings = [
+                "this node still serves requests from its own host without a key; set "
+                    + "admin.apiKeyFile to require one"
+            ]
+        }
+        var response = applied.response(view)
+        response.headers.append((name: .cacheControl, value: "no-store"))
+        return response
+    }
+
+    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
+        guard TenantName(name) != nil else { throw .notFound(subject(name, tenant)) }
+        return try await request.delete(.apiKey(name, in: tenant), subject(name, tenant))
+    }
+
+    private static func parse(digest text: String) throws(Problem) -> [UInt8] {
+        let digits = text.utf8.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+        guard digits.count == 64, text.utf8.count == 64 else {
+            throw .member("sha256", "64 hexadecimal digits")
+        }
+        return stride(from: 0, to: 64, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
+    }
+}

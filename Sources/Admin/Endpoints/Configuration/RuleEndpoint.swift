@@ -1,0 +1,85 @@
+import Policy
+
+/// Endpoints for the stored access rules of a tenant or of the whole cluster. A rule set is
+/// replaced as a whole, because the order of its rules matters.
+enum RuleEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/rules", role: .viewer, scope: .tenant, show),
+        Route("PUT", "/api/v1/rules", role: .admin, scope: .tenant, put),
+        Route("DELETE", "/api/v1/rules", role: .admin, scope: .tenant, delete),
+        Route("GET", "/api/v1/rules/sets", role: .viewer, scope: .cluster, list),
+    ]
+
+    /// Bounds the memory of one page, because each rule set is decoded.
+    private static let pageMax = 100
+
+    private struct PutBody: Decodable {
+        var text: String
+        var format: String?
+    }
+
+    private struct View: Encodable {
+        let tenant: String?
+        let format: String
+        var text: String?
+        let byteCount: Int
+        let revision: UInt64
+        var warnings: [String]?
+
+        init(_ rules: StoredRules, _ revision: UInt64) {
+            tenant = rules.tenant?.text
+            format = rules.format.rawValue
+            byteCount = rules.text.utf8.count
+            self.revision = revision
+        }
+    }
+
+    private static func subject(_ tenant: TenantName?) -> String {
+        "the stored rule set of \(tenant.owner)"
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("limit", "cursor")
+        return try request.page(of: StoredRules.self, in: .all, limitMax: pageMax) {
+            View($0.record, $0.revision)
+        }
+    }
+
+    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let tenant = try request.tenantOrCluster()
+        guard let found = try request.storedConfiguration().rules(of: tenant) else {
+            throw .notFound(subject(tenant))
+        }
+        var view = View(found.record, found.revision)
+        view.text = found.record.text
+        return .versioned(view, found.revision)
+    }
+
+    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let tenant = try request.tenantOrCluster()
+        let (body, condition) = (try request.decode(PutBody.self), try request.condition())
+        guard let format = AccessFormat(rawValue: body.format ?? "apus") else {
+            throw .member("format", "one of apus, mosquitto")
+        }
+        let rules = StoredRules(tenant: tenant, format: format, text: body.text)
+        let (put, warnings) = try await SlowWork.run { () throws(Problem) in
+            let put = try StoredChange.checkedPut(rules, if: condition)
+            return (put, (try? rules.table())?.warnings.messages ?? [])
+        }
+        request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
+        guard let applied = try await request.change([put]) else {
+            throw .conditionFailed(subject(tenant))
+        }
+        var view = View(rules, applied.revision)
+        view.warnings = warnings.isEmpty ? nil : warnings
+        return applied.response(view)
+    }
+
+    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let tenant = try request.tenantOrCluster()
+        return try await request.delete(.rules(of: tenant), subject(tenant))
+    }
+}

@@ -1,0 +1,55 @@
+import Policy
+
+/// The value of a tenant setting in JSON: a Boolean, an integer, or text in the syntax of the
+/// configuration file.
+enum SettingJSON: Codable {
+    case flag(Bool)
+    case number(Int)
+    case string(String)
+
+    init(_ row: SettingRow, _ value: SettingValue) {
+        let text = row.text(value)
+        if case .text = value {
+            self = .string(text)
+        } else {
+            self = Bool(text).map { .flag($0) } ?? Int(text).map { .number($0) } ?? .string(text)
+        }
+    }
+
+    static func object(_ values: [(row: SettingRow, value: SettingValue)]) -> [String: SettingJSON]
+    {
+        Dictionary(values.map { ($0.row.name, SettingJSON($0.row, $0.value)) }) { $1 }
+    }
+
+    /// The value in the syntax of the configuration file.
+    var text: String {
+        switch self {
+        case .flag(let flag): String(flag)
+        case .number(let number): String(number)
+        case .string(let text): text
+        }
+    }
+
+    init(from decoder: any Decoder) throws {
+        let value = try decoder.singleValueContainer()
+        if let flag = try? value.decode(Bool.self) {
+            self = .flag(flag)
+        } else if let number = try? value.decode(Int.self) {
+            self = .number(number)
+        } else if let text = try? value.decode(String.self) {
+            self = .string(text)
+        } else {
+            throw Problem.member(
+                Problem.name(decoder.codingPath), "true, false, an integer or a string")
+        }
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var value = encoder.singleValueContainer()
+        switch self {
+        case .flag(let flag): try value.encode(flag)
+        case .number(let number): try value.encode(number)
+        case .string(let text): try value.encode(text)
+        }
+    }
+}

@@ -1,0 +1,210 @@
+import Base
+import Policy
+
+/// Endpoints for tenants with their settings and quotas. Only a key without a tenant may change
+/// them, because a tenant must not raise its own limits.
+enum TenantEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/tenants", role: .viewer, scope: .cluster, list),
+        Route("GET", "/api/v1/tenants/{name}", role: .viewer, scope: .tenant, show),
+        Route("PUT", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, put),
+        Route("PATCH", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, patch),
+        Route("DELETE", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, delete),
+    ]
+
+    /// How often PATCH reads and writes before it reports concurrent changes, and its first pause.
+    private static let patchAttemptsMax = 20
+    private static let patchPauseMilliseconds = 10
+
+    private struct PutBody: Decodable {
+        var settings: [String: SettingJSON]?
+    }
+
+    private struct PatchBody: Decodable {
+        var settings: [String: SettingJSON]?
+        var reset: [String]?
+    }
+
+    private struct View: Encodable {
+        let name: String
+        let settings: [String: SettingJSON]
+        var effectiveSettings: [String: SettingJSON]?
+        let users: Int
+        let bans: Int
+        let keys: Int
+        let hasRules: Bool
+        let revision: UInt64?
+        var warnings: [String]?
+
+        init(
+            _ tenant: TenantName, _ overrides: TenantOverrides?, _ revision: UInt64?,
+            _ stored: StoredConfiguration
+        ) {
+            name = tenant.text
+            settings = SettingJSON.object(overrides?.listing ?? [])
+            users = stored.count(of: .user, in: .only(tenant))
+            bans = stored.count(of: .ban, in: .only(tenant))
+            keys = stored.count(of: .apiKey, in: .only(tenant))
+            hasRules = stored.count(of: .rules, in: .only(tenant)) > 0
+            self.revision = revision
+        }
+
+        init(_ tenant: TenantName, _ stored: StoredConfiguration) {
+            let found = stored.tenant(tenant)
+            self.init(tenant, found?.record.settings, found?.revision, stored)
+        }
+
+        mutating func addEffectiveSettings(_ settings: TenantSettings) {
+            effectiveSettings = SettingJSON.object(
+                SettingTable.rows.map { ($0, $0.read(settings)) })
+        }
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("limit", "cursor")
+        let (limit, start) = (try request.limit(), try PageCursor(request.query("cursor")).inner)
+        let stored = try request.storedConfiguration()
+        let names = request.configurationStore.tenants.snapshot.names
+            .drop { $0.text.utf8.lexicographicallyPrecedes(start) }
+        let next = names.dropFirst(limit).first.map { PageCursor(inner: $0.bytes) }
+        return .json(Page(names.prefix(limit).map { View($0, stored) }, cursor: next))
+    }
+
+    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let name = try request.tenant(named: request.parameters[0])
+        var view = View(name, try request.storedConfiguration())
+        let tenants = request.configurationStore.tenants
+        guard tenants.isKnown(name) else { throw .notFound("tenant '\(name)'") }
+        view.addEffectiveSettings(tenants.settings(for: name))
+        return .versioned(view, view.revision)
+    }
+
+    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let name = try request.tenant(named: request.parameters[0])
+        let body = try request.decode(PutBody.self)
+        let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
+        return response(tenant, try await request.put(tenant, "tenant '\(name)'"), request)
+    }
+
+    /// Writes the merged settings only if the record is unchanged since it was read, so concurrent
+    /// changes of different settings all take effect.
+    static func patch(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let name = try request.tenant(named: request.parameters[0])
+        let (body, wanted) = (try request.decode(PatchBody.self), try request.condition())
+        for attempt in 1...patchAttemptsMax {
+            let found = try request.storedConfiguration().tenant(name)
+            let tenant = try edited(
+                name, found?.record.settings ?? TenantOverrides(), body.settings,
+                reset: body.reset ?? [], request)
+            let seen: StoredChange.Condition = found.map { .revision($0.revision) } ?? .absent
+            if wanted == .always || wanted == seen || wanted == .present && found != nil {
+                if let applied = try await request.change([.checkedPut(tenant, if: seen)]) {
+                    return response(tenant, applied, request)
+                }
+            } else if try !isBehind(wanted, request) || attempt == patchAttemptsMax {
+                throw .conditionFailed("tenant '\(name)'")
+            }
+            let pause = Int.random(in: 1...patchPauseMilliseconds * attempt)
+            try? await Task.sleep(for: .milliseconds(pause))
+        }
+        throw Problem(
+            .conflict, "concurrentChange",
+            "tenant '\(name)' kept changing during the request; nothing was changed; retry")
+    }
+
+    /// Whether a condition that fails in this node's view may hold in a later one, because its
+    /// revision comes from a node that is ahead.
+    private static func isBehind(
+        _ condition: StoredChange.Condition, _ request: AdminRequest
+    ) throws(Problem) -> Bool {
+        guard case .revision(let revision) = condition else { return false }
+        return revision > (try request.storedConfiguration().revision)
+    }
+
+    private static func edited(
+        _ name: TenantName, _ base: TenantOverrides, _ values: [String: SettingJSON]?,
+        reset: [String], _ request: AdminRequest
+    ) throws(Problem) -> StoredTenant {
+        var settings = base
+        var changes: [String: String] = [:]
+        let edits = (values ?? [:]).map { ($0.key, $0.value.text as String?) }
+        do throws(SettingError) {
+            for (spelling, text) in edits + reset.map({ ($0, nil) }) {
+                let row = try SettingTable.row(named: spelling)
+                guard changes.updateValue(text ?? "(reset)", forKey: row.name) == nil else {
+                    throw .contradiction("\(row.name) is named twice")
+                }
+                if let text {
+                    try settings.set(row.name, to: text)
+                } else {
+                    try settings.clear(row.name)
+                }
+            }
+        } catch {
+            throw Problem(.unprocessableContent, "settingInvalid", error.description)
+        }
+        let tenant = StoredTenant(name: name, settings: settings)
+        if let conflict = request.configurationStore.problem(with: tenant) {
+            throw Problem(.unprocessableContent, "settingInvalid", conflict)
+        }
+        request.audit.describe(changes.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
+        return tenant
+    }
+
+    private static func response(
+        _ tenant: StoredTenant, _ applied: AppliedChange, _ request: AdminRequest
+    ) -> APIResponse {
+        let store = request.configurationStore
+        var view = View(tenant.name, tenant.settings, applied.revision, store.snapshot)
+        view.addEffectiveSettings(store.tenants.settings(for: tenant.name))
+        let warnings = tenant.settings.check().warnings
+        view.warnings = warnings.isEmpty ? nil : warnings
+        return applied.response(view)
+    }
+
+    // MARK: Deletion
+
+    /// Leftover users and keys would gain access to a later tenant of the same name, so a tenant is
+    /// deleted only together with them.
+    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("purge")
+        let name = try request.tenant(named: request.parameters[0])
+        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        let subject = "stored tenant '\(name)'"
+        let view = View(name, try request.storedConfiguration())
+        guard view.users + view.bans + view.keys > 0 || view.hasRules else {
+            return try await request.delete(.tenant(name), subject)
+        }
+        guard purges else {
+            throw Problem(
+                .conflict, "tenantNotEmpty",
+                "tenant '\(name)' has \(view.users) users, \(view.keys) keys, \(view.bans) bans and "
+                    + "\(view.hasRules ? "its own" : "no") rules; add purge=true to delete them too"
+            )
+        }
+        let holds =
+            view.revision.map { condition == .revision($0) || condition == .present } ?? false
+        guard condition == .always || holds else { throw .conditionFailed(subject) }
+        request.audit.describe("\(view.users) users, \(view.keys) keys, \(view.bans) bans")
+        // Delete what grants access before what restricts it.
+        try await purge(StoredAPIKey.self, name, request)
+        try await purge(StoredUser.self, name, request)
+        try await purge(StoredBan.self, name, request)
+        _ = try await request.change([.delete(.rules(of: name)), .delete(.tenant(name))])
+        return .nothing
+    }
+
+    private static func purge<Record: StoredRecord>(
+        _ type: Record.Type, _ tenant: TenantName, _ request: AdminRequest
+    ) async throws(Problem) {
+        while true {
+            let page = try request.storedConfiguration().page(
+                of: type, in: .only(tenant), limit: StoredLimits.batchChangesMax)
+            guard !page.items.isEmpty else { return }
+            _ = try await request.change(page.items.map { .delete($0.record.key) })
+        }
+    }
+}
