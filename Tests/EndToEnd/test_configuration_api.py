@@ -48,7 +48,8 @@ class ConfigurationAPITests(harness.ClusterTest):
         self.assertNotEqual(self.nodes[1].login(user="ann", password="first-secret"), 0)
         client = self.connect(self.nodes[1], user="ann", password="second-secret")
         shown = self.call(200, "GET", "/users/ann", node=1)
-        self.assertEqual(shown | {"revision": 0}, {"name": "ann", "tenant": "default", "algorithm": "scram", "revision": 0})
+        del shown["revision"]
+        self.assertEqual(shown, {"name": "ann", "tenant": "default", "algorithm": "scram"})
         self.call(204, "DELETE", "/users/ann", node=2)
         client.wait_closed()
         self.call(404, "DELETE", "/users/ann")
