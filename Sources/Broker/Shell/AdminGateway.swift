@@ -33,6 +33,7 @@ package final class AdminGateway: Sendable {
     }
 
     private struct Table {
+        var configuration: ConfigurationStore
         var open: [UInt64: Open] = [:]
         var byteCount = 0
         var nextTicket: UInt64 = 1
@@ -56,23 +57,27 @@ package final class AdminGateway: Sendable {
         var isInitWanted: Bool { initTicket.flatMap { open[$0] } != nil }
     }
 
-    private let table = Guarded(Table())
+    private let table: Guarded<Table>
 
     /// This node's view of the replicated configuration.
-    package let configuration: ConfigurationStore
+    package var configuration: ConfigurationStore { table.withLock { $0.configuration } }
 
+    /// `configuration` stands in until the node connects its own.
     package init(configuration: ConfigurationStore = ConfigurationStore()) {
-        self.configuration = configuration
+        table = Guarded(Table(configuration: configuration))
     }
 
     package var node: NodeID { table.withLock { $0.node } }
     package var workers: Int { table.withLock { $0.workers } }
 
     /// Sets the loops' handles, once the loops are running.
-    func connect(_ loops: [LoopHandle], node: NodeID, workers: Int) {
+    func connect(
+        _ loops: [LoopHandle], node: NodeID, workers: Int, _ configuration: ConfigurationStore
+    ) {
         refuseInit()
         table.withLock { table in
             table.handles = loops
+            table.configuration = configuration
             table.node = node
             table.workers = workers
         }
@@ -163,9 +168,15 @@ package final class AdminGateway: Sendable {
     /// Cancels a request; its `completion` is not called.
     package func giveUp(_ ticket: UInt64) { _ = take(ticket) }
 
-    /// Completes a request with a worker's encoded response.
-    func complete(_ ticket: UInt64, _ response: [UInt8]) {
-        finish(ticket, AdminResponse.decode(response) ?? .refused(.malformed))
+    /// Completes a request with a worker's encoded response. A change of the configuration
+    /// completes only when it is in force on this node, so that the caller can read it back.
+    func complete(_ ticket: UInt64, _ encoded: [UInt8]) {
+        let response = AdminResponse.decode(encoded) ?? .refused(.malformed)
+        guard case .configurationChanged(.applied(let revision, _)) = response else {
+            return finish(ticket, response)
+        }
+        let isWaiting = configuration.wait(for: revision) { self.finish(ticket, response) }
+        if !isWaiting { finish(ticket, .refused(.unknown)) }
     }
 
     private func finish(_ ticket: UInt64, _ response: AdminResponse) {

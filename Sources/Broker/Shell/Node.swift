@@ -37,7 +37,12 @@ package struct NodeOptions: Sendable {
     package var epoch = LivenessEpoch(1)
     package var loops = LoopOptions()
     package var listeners: [Listener] = []
-    package var tenants = TenantStore()
+    /// The view that this node's replica of `system` keeps up to date.
+    package var configurationStore = ConfigurationStore()
+    package var tenants: TenantStore {
+        get { configurationStore.tenants }
+        set { configurationStore = ConfigurationStore(tenants: newValue) }
+    }
     package var accounts = TenantAccountTable()
     package var authenticator: any Authenticator = AnonymousAuthenticator(
         allowsRemote: false, rule: TenantRule())
@@ -183,7 +188,14 @@ package final class Node {
         options.store?.connect(group.handles)
         access.connect(group.handles)
         gate.connect(group.handles)
-        adminGateway.connect(group.handles, node: options.node, workers: options.loops.workers)
+        options.configurationStore.connect { [handles = group.handles] in
+            for handle in handles { _ = handle.post([]) }
+        }
+        // The configuration may have become current before it could wake the loops.
+        if options.store != nil { for handle in group.handles { _ = handle.post([]) } }
+        adminGateway.connect(
+            group.handles, node: options.node, workers: options.loops.workers,
+            options.configurationStore)
         self.adminGateway = adminGateway
         let names = options.listeners.map(\.name) + (options.cluster.map { [$0.name] } ?? [])
         listeners = Array(zip(names, group.addresses)).map { ($0, $1) }
@@ -216,6 +228,7 @@ package final class Node {
     /// Waits until the loops have stopped and pending writes have completed.
     package func join() {
         group.join()
+        adminGateway.configuration.connect(wakeLoops: {})
         adminGateway.close()
         if !hasEnded { store?.stop() }
         hasEnded = true
@@ -298,9 +311,13 @@ extension NodeOptions {
         let usage = UsageLedger()
         host.makeMachine = { makeMachine(AppliedState($0), address, seed, usage) }
         for state in states where state.descriptor.leader == address {
-            // No node can join an in-memory standalone node, so it needs no node registry.
-            if state.descriptor.id == .system, !isClustered, !host.isReplicated { continue }
-            let machine = makeMachine(state, address, seed, usage)
+            // No node can join an in-memory standalone node, so it needs `system` only for the
+            // configuration, and that only changes through admin requests.
+            let isAlone = !isClustered && !host.isReplicated
+            if state.descriptor.id == .system, isAlone, adminGateway == nil { continue }
+            let machine =
+                state.descriptor.id == .system && isAlone
+                ? makeSystemMachine(loops: []) : makeMachine(state, address, seed, usage)
             if host.isReplicated {
                 source?.load(state, into: machine)
                 host.open(state, machine: machine)
@@ -372,9 +389,17 @@ extension NodeOptions {
         // Also needed on a node that is now standalone, because the range's log continues and is
         // still truncated.
         case .system:
-            NodeRegistryMachine(loops: addresses + [WorkerAddress(node: node, worker: .consensus)])
+            makeSystemMachine(loops: addresses + [WorkerAddress(node: node, worker: .consensus)])
         }
     }
+
+    /// `loops` are sent the node registry.
+    private func makeSystemMachine(loops: [WorkerAddress]) -> SystemMachine {
+        SystemMachine(NodeRegistryMachine(loops: loops), node: node, epoch: epoch) {
+            [configurationStore] in configurationStore.publish($0, isCurrent: $1)
+        }
+    }
+
     private func makeDistMachine(_ descriptor: RangeDescriptor, _ seed: UInt64) -> DistMachine {
         var options = DistMachineOptions(
             stamp: DistRangeStamp(

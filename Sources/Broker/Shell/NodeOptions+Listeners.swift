@@ -38,7 +38,7 @@ extension NodeOptions {
             measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
         }
         listeners = served.map { Listener($0, tls: certificates.context(of: $0.name)) }
-        tenants = access.tenants
+        configurationStore = access.store
         authenticator = access
         authoriser = access
         seed = random

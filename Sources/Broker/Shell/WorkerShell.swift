@@ -368,7 +368,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }
         options.beats?.beat(loop.worker)
-        if !isReady, worker.isReady {
+        if !isReady, worker.isReady, options.configurationStore.isCurrent {
             isReady = true
             options.readiness?.pass()
         }
@@ -502,7 +502,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
             nextTrim = loop.now + .seconds(2)
             ProcessMemory.trim()
         }
-        if !isReady, loop.now >= nextNotice, let obstacle = worker.obstacle {
+        if !isReady, loop.now >= nextNotice, let obstacle = worker.obstacle ?? missingConfiguration
+        {
             nextNotice = loop.now + .seconds(5)
             options.notice("not serving yet: waiting for \(obstacle)")
         }
@@ -531,6 +532,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
         // too.
         nextDiskReclaim = loop.now + .seconds(30)
         store.makeRoom(free: free)
+    }
+
+    private var missingConfiguration: String? {
+        options.configurationStore.isCurrent ? nil : "the cluster's users, rules and bans"
     }
 
     private func publishSysTopics() {

@@ -39,6 +39,10 @@ package protocol RangeMachine: AnyObject {
     func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput)
 
+    /// Sends the loops of this node what they have not been sent yet. Only the machine of the
+    /// `system` range uses this.
+    func notifyLoops(_ output: MachineOutput)
+
     /// Serves a read-only query by calling `output.response(ticket)`, in this call or any later
     /// one.
     func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
@@ -129,6 +133,7 @@ package struct RangeSize: Equatable, Sendable {
 
 extension RangeMachine {
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
+    package func notifyLoops(_ output: MachineOutput) {}
     /// Does nothing by default, for machines that count no usage.
     package func releaseUsage() {}
     package var holdings: [UsageLedger.Holding] { [] }

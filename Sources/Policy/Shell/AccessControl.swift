@@ -1,7 +1,7 @@
 import Base
 
 /// The authenticator, the authorizer and the tenant table that the loops use, built from the
-/// current configuration.
+/// current configuration and the replicated one (`store`).
 ///
 /// A reload replaces all parts together. If a file is broken, the old parts stay, because new users
 /// under old rules could get more access than the operator wrote; only revocations take effect.
@@ -22,14 +22,15 @@ package final class AccessControl: Authenticator, Authoriser {
         var warnings: [String]
         var external: ExternalAccess
 
-        init(_ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator) {
-            authenticator = AccessControl.authenticator(configuration, passwords, files.external)
+        init(
+            _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
+            _ store: ConfigurationStore
+        ) {
+            authenticator = AccessControl.authenticator(
+                configuration, passwords, store, files.external)
             external = files.external
-            if let rules = files.rules {
-                authoriser = FileAuthoriser(rules)
-            } else {
-                authoriser = OpenAuthoriser()
-            }
+            let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
+            authoriser = StoredRulesAuthoriser(within: file, store: store)
             options = configuration.authentication
             loadedBans = files.bans
             bans = files.bans
@@ -65,6 +66,8 @@ package final class AccessControl: Authenticator, Authoriser {
     package let store: ConfigurationStore
     private let parts: Guarded<Parts>
     private let pool: BlockingPool
+    /// The thread on which `store` parses rules and tenant settings.
+    private let parser: BlockingPool
     /// Shared across reloads, because it caches verified passwords.
     private let passwords: PasswordAuthenticator
     private let loadExternal: ExternalAccess.Loader?
@@ -87,8 +90,10 @@ package final class AccessControl: Authenticator, Authoriser {
         passwords = PasswordAuthenticator(
             files.passwords, pool: pool, rule: configuration.tenancy.rule, random: random)
         tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
-        store = ConfigurationStore(tenants: tenants)
-        parts = Guarded(Parts(configuration, files, passwords))
+        parser = BlockingPool(threadCount: 1, queueLimit: 1)
+        store = ConfigurationStore(tenants: tenants, helper: parser)
+        store.admitsUsers = authentication.order.contains(.store)
+        parts = Guarded(Parts(configuration, files, passwords, store))
         published.publish(0, 1)
     }
 
@@ -106,9 +111,10 @@ package final class AccessControl: Authenticator, Authoriser {
             applyRevocations(configuration.authentication)
             throw error
         }
-        let fresh = Parts(configuration, files, passwords)
+        let fresh = Parts(configuration, files, passwords, store)
         passwords.reload(files.passwords, rule: configuration.tenancy.rule)
         parts.withLock { $0 = fresh }
+        store.admitsUsers = configuration.authentication.order.contains(.store)
         published.add(0, 1)
     }
 
@@ -127,8 +133,11 @@ package final class AccessControl: Authenticator, Authoriser {
         if hasChanged { published.add(0, 1) }
     }
 
-    /// Stops the threads that verify passwords.
-    package func stop() { pool.stop() }
+    /// Stops the threads that verify passwords and parse stored rules.
+    package func stop() {
+        pool.stop()
+        parser.stop()
+    }
 
     package var methods: [String] { parts.withLock { $0.authenticator }.methods }
 
@@ -136,16 +145,19 @@ package final class AccessControl: Authenticator, Authoriser {
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         let (authenticator, areBans) = parts.withLock { ($0.authenticator, !$0.bans.isEmpty) }
-        guard areBans else { return authenticator.authenticate(request, completion) }
+        guard areBans || store.snapshot.count(of: .ban) > 0 else {
+            return authenticator.authenticate(request, completion)
+        }
         return BanningAuthenticator(
             inner: authenticator, bansRequest: { self.bans($0) }, bansClient: { self.bans($0) }
         ).authenticate(request, completion)
     }
 
-    package var epoch: UInt64 { published.acquire(0) }
+    package var epoch: UInt64 { published.acquire(0) &+ store.restrictionCount }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
         if bans(client) { return .compiled(Self.banned) }
+        guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
         let (authoriser, options, external) = parts.withLock {
             ($0.authoriser, $0.options, $0.external)
         }
@@ -166,6 +178,8 @@ package final class AccessControl: Authenticator, Authoriser {
     /// The permissions of clients that may no longer be connected.
     private static let banned = noAccess(
         EventCause("the client is banned", "authentication.banFile"))
+    private static let tenantRemoved = noAccess(
+        EventCause("the client's tenant was removed", "tenancy.unknown"))
     private static let revoked = noAccess(
         EventCause(
             "the user was removed, its password changed, or its login method was turned off",
@@ -185,22 +199,33 @@ package final class AccessControl: Authenticator, Authoriser {
         case .password(let fingerprint):
             passwords.fingerprint(of: client.loginName) == fingerprint
         case .external(let grant): parts.withLock { $0.external.sources.contains(grant.source) }
+        case .storedPassword(let fingerprint):
+            (options.order.contains(.store) || admitsAnonymous(client, options))
+                && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
         case .certificate: options.order.contains(.certificate)
-        case .anonymous:
-            // An unverified user name counts only if anonymous is the only method.
-            options.order.contains(.anonymous)
-                && (client.loginName.isEmpty || options.order == [.anonymous])
-                && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
+        case .anonymous: admitsAnonymous(client, options)
         }
     }
 
+    /// An unverified user name counts only if anonymous is the only method.
+    private func admitsAnonymous(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        options.order.contains(.anonymous)
+            && (client.loginName.isEmpty || options.order == [.anonymous])
+            && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
+    }
+
     private func bans(_ request: AuthenticationRequest) -> Bool {
-        parts.withLock { $0.bans }.bans(request, wallTime())
+        let now = wallTime()
+        return parts.withLock { $0.bans }.bans(request, now) || store.snapshot.bans(request, now)
     }
 
     private func bans(_ client: ClientIdentity) -> Bool {
-        let bans = parts.withLock { $0.bans }
-        return !bans.isEmpty && bans.bans(client, wallTime())
+        let (file, stored) = (parts.withLock { $0.bans }, store.snapshot)
+        guard !file.isEmpty || stored.count(of: .ban) > 0 else { return false }
+        let now = wallTime()
+        return file.bans(client, now) || stored.bans(client, now)
     }
 
     private static func bans(
@@ -218,14 +243,17 @@ package final class AccessControl: Authenticator, Authoriser {
 
     private static func authenticator(
         _ configuration: Configuration, _ passwords: PasswordAuthenticator,
-        _ external: ExternalAccess
+        _ store: ConfigurationStore, _ external: ExternalAccess
     ) -> any Authenticator {
         let options = configuration.authentication
         let rule = configuration.tenancy.rule
-        return AuthenticatorChain(
-            options.order.map { method -> any Authenticator in
-                switch method {
-                case .password: passwords
+        let stored = PasswordMethod.StoredUsers(store: store, rule: rule)
+        let chain = AuthenticatorChain(
+            options.order.enumerated().map { index, method -> any Authenticator in
+                let later = options.order.dropFirst(index + 1)
+                return switch method {
+                case .password: PasswordMethod(passwords: passwords, later: later)
+                case .store: PasswordMethod(passwords: passwords, stored: stored, later: later)
                 case .jwt: external.jwt ?? AuthenticatorChain([])
                 case .http: external.http ?? AuthenticatorChain([])
                 case .certificate:
@@ -236,6 +264,9 @@ package final class AccessControl: Authenticator, Authoriser {
                         takesUsername: options.order == [.anonymous], rule: rule)
                 }
             })
+        if options.order.contains(.store) { return chain }
+        return UnlistedStoreAuthenticator(
+            inner: chain, passwords: passwords, users: stored, options: options)
     }
 
     private static func table(

@@ -40,6 +40,15 @@ package final class TenantStore: Sendable {
         note(before, after)
     }
 
+    /// Replaces the settings that come from the replicated configuration.
+    func replaceStored(_ settings: [TenantName: TenantOverrides]) {
+        replace { table in
+            var table = table
+            table.replaceStored(settings)
+            return table
+        }
+    }
+
     /// Changes the table and publishes its epoch.
     package func update<R: Sendable>(
         _ change: (inout TenantTable) throws(SettingError) -> R
@@ -58,7 +67,7 @@ package final class TenantStore: Sendable {
     /// many tenants.
     private func note(_ before: TenantTable, _ after: TenantTable) {
         guard before.epoch != after.epoch else { return }
-        let found = Set(before.names).union(after.names).sorted().lazy.compactMap { name in
+        let found = after.names(differingFrom: before).lazy.compactMap { name in
             TenantChange(name, before.settings(for: name), after.settings(for: name))
         }
         let most = Array(found.prefix(TenantChange.keptMax))

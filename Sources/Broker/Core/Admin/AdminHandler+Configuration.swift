@@ -7,8 +7,7 @@ extension AdminHandler {
     func changeConfiguration(_ batch: [StoredChange], _ ticket: UInt64) {
         let task = AdminTask(ticket: ticket, step: .configuration)
         let isProposed = worker.propose(.system, NodeRegistryCommand.key, .admin(task)) {
-            $0.append(NodeRegistryMachine.configurationTag)
-            StoredChange.encode(batch, into: &$0)
+            SystemMachine.encode(batch, into: &$0)
         }
         if !isProposed { respond(ticket, .refused(.busy)) }
     }

@@ -46,7 +46,7 @@ extension AdminHandler {
     }
 
     func pauseBalancer(_ isPaused: Bool, _ ticket: UInt64) {
-        // A standalone node has a `system` range only if it stores its data on disk.
+        // A standalone node keeps a node registry only if it stores its data on disk.
         guard worker.host.isClustered || worker.host.isReplicated else {
             return respond(ticket, isPaused ? .refused(.memoryStorage) : .done)
         }

@@ -112,7 +112,7 @@ extension RangeHost {
         replica.lease.reported = replica.lease.until
         // The lease certifies how fresh the node registry is, so a registry that was only loaded
         // from disk must be sent first.
-        (replica.machine as? NodeRegistryMachine)?.tell(output)
+        replica.machine.notifyLoops(output)
         notifyWorkers(
             LeaseUpdate(
                 range: replica.descriptor.id, until: replica.lease.until, time: replica.lease.time))

@@ -1,6 +1,6 @@
 import Base
 
-/// The state machine of the `system` range, which holds cluster membership and node liveness.
+/// The part of the `system` range's state machine that holds cluster membership and node liveness.
 ///
 /// It is changed by commands (`NodeRegistryCommand`) and by the entries that the range's leader
 /// proposes when it hears from a node or stops hearing from it (`begin`, `fence`): see
@@ -12,8 +12,6 @@ import Base
 ///          3                               version u8 = 2 | settings (see ClusterSettings)
 /// ```
 package final class NodeRegistryMachine: RangeMachine {
-    /// The first byte of the commands and keys of the replicated configuration.
-    package static let configurationTag: UInt8 = 128
     private static let nodes: UInt8 = 1
     private static let bootstrap: UInt8 = 2
     private static let settings: UInt8 = 3
@@ -58,7 +56,7 @@ package final class NodeRegistryMachine: RangeMachine {
             needsBroadcast = true
             store(since: old, output)
         }
-        tell(output)
+        notifyLoops(output)
     }
 
     private func store(since old: NodeRegistry, _ output: MachineOutput) {
@@ -96,7 +94,7 @@ package final class NodeRegistryMachine: RangeMachine {
     }
 
     /// Sends the node registry to every loop of this node, unless they already have it.
-    func tell(_ output: MachineOutput) {
+    package func notifyLoops(_ output: MachineOutput) {
         guard needsBroadcast else { return }
         needsBroadcast = false
         for loop in loops {
@@ -122,7 +120,7 @@ package final class NodeRegistryMachine: RangeMachine {
     }
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
-        tell(output)
+        notifyLoops(output)
     }
 
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {

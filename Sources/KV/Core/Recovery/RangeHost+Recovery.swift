@@ -18,7 +18,7 @@ extension RangeHost {
     /// a worker's lane may be ahead of what the recovered range remembers.
     private func expel(_ nodes: Set<NodeID>) {
         guard let replica = replicaByID[.system] else { return }
-        (replica.machine as? NodeRegistryMachine)?.tell(output)
+        replica.machine.notifyLoops(output)
         guard replica.isLeading else { return }
         for node in nodes.sorted() { fence(node, through: NodeRegistry.allEpochs, in: replica) }
     }

@@ -9,6 +9,8 @@ package struct Login: Equatable, Sendable {
         case external(LoginGrant)
         /// `fingerprint` identifies the password entry; it changes when the entry does.
         case password(fingerprint: UInt64)
+        /// The same for a user of the replicated configuration.
+        case storedPassword(fingerprint: UInt64)
     }
 
     /// The user name as the client sent it, including any `tenant/` prefix.

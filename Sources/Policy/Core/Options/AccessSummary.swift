@@ -8,6 +8,7 @@ package enum AccessSummary {
         let methods = authentication.order.map { method in
             switch method {
             case .password: "password (\(authentication.passwordFile))"
+            case .store: "store"
             case .certificate: "certificate"
             case .jwt: "jwt"
             case .http: "http"
@@ -52,6 +53,7 @@ package enum AccessSummary {
                 + "(authentication.anonymous: everywhere)"
         }
         if order.contains(.jwt) || order.contains(.http) { return nil }
+        if order.contains(.store) { return nil }
         let asksCertificate = listener.kind.usesTLS && listener.clientCertificate != .none
         if order.contains(.password) || (order.contains(.certificate) && asksCertificate)
             || (order.contains(.anonymous) && !isPublic)

@@ -13,6 +13,7 @@ package struct Configuration: Equatable, Sendable {
     /// A way to authenticate a client.
     package enum AuthenticationMethod: String, CaseIterable, Sendable {
         case password
+        case store
         case certificate
         case jwt
         case http

@@ -116,9 +116,10 @@ package enum OptionTable {
     private static let authenticationRows: [OptionRow<Configuration>] = [
         .list(
             "authentication.order", \.authentication.order,
-            "password, certificate, jwt, http, anonymous", .reload,
+            "password, store, certificate, jwt, http, anonymous", .reload,
             "Authentication methods in the order in which they are tried. The first one that "
-                + "handles the client's kind of credentials decides.",
+                + "handles the client's kind of credentials decides. `store` stands for the users "
+                + "that are managed through the API.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,

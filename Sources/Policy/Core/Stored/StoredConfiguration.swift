@@ -20,8 +20,11 @@ package struct StoredConfiguration: Sendable {
     }
 
     /// One map for each kind. A value is `revision u64 | the record's value`.
-    private var maps = [SortedPairs](repeating: SortedPairs(), count: StoredKind.allCases.count)
+    var maps = [SortedPairs](repeating: SortedPairs(), count: StoredKind.allCases.count)
     var revisions = StoredRevisions()
+    /// Indexes without values: `until u64 | key` of each ban, and `digest | key` of each API key.
+    var banExpiries = SortedPairs()
+    var keyDigests = SortedPairs()
 
     package init() {}
 
@@ -36,6 +39,18 @@ package struct StoredConfiguration: Sendable {
         guard case .only(let tenant) = scope else { return self[kind].count }
         let start = StoredKey(kind: kind, tenant: tenant, name: []).bytes
         return self[kind].count(from: start, to: start.dropLast() + [1])
+    }
+
+    /// The settings of every stored tenant.
+    var tenantSettings: [TenantName: TenantOverrides] {
+        var settings: [TenantName: TenantOverrides] = [:]
+        self[.tenant].scan(from: []) { pair in
+            if let tenant = Versioned<StoredTenant>(pair)?.record {
+                settings[tenant.name] = tenant.settings
+            }
+            return true
+        }
+        return settings
     }
 
     /// The total size of the records.
@@ -62,16 +77,14 @@ package struct StoredConfiguration: Sendable {
     }
 
     /// Finds the API key that a caller presented. If several records have its digest, a key of the
-    /// whole cluster comes first. The time taken does not reveal how close a guess was.
+    /// whole cluster comes first. Only digests are compared, so the time taken does not reveal how
+    /// close a guess was.
     package func apiKey(withSecret secret: String) -> StoredAPIKey? {
         let digest = StoredAPIKey.digest(of: secret)
-        var found: SortedPairs.Pair?
-        self[.apiKey].scan(from: []) { pair in
-            let stored = Array(pair.value.dropFirst(8).prefix(StoredAPIKey.digestBytes))
-            if ConstantTime.equals(stored, digest), found == nil { found = pair }
-            return true
-        }
-        return found.flatMap { Versioned<StoredAPIKey>($0)?.record }
+        guard let entry = keyDigests.first(from: digest), entry.key.starts(with: digest),
+            let pair = self[.apiKey][Array(entry.key.dropFirst(digest.count))]
+        else { return nil }
+        return Versioned<StoredAPIKey>(pair)?.record
     }
 
     /// Returns up to `limit` records. Every page takes the same time. `prefix` selects users or API
@@ -102,10 +115,7 @@ package struct StoredConfiguration: Sendable {
         self[key.kind][key.bytes].flatMap { Versioned($0) }
     }
 
-    subscript(kind: StoredKind) -> SortedPairs {
-        get { maps[Int(kind.rawValue) - 1] }
-        _modify { yield &maps[Int(kind.rawValue) - 1] }
-    }
+    subscript(kind: StoredKind) -> SortedPairs { maps[kind.index] }
 }
 
 extension SortedPairs.Pair {

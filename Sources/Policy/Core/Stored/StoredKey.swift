@@ -7,6 +7,9 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case rules
     case ban
     case apiKey
+
+    /// The position in `allCases`.
+    var index: Int { Int(rawValue) - 1 }
 }
 
 /// Identifies one record of the replicated configuration.

@@ -13,8 +13,8 @@ struct StoredRevisions: Equatable, Sendable {
     init() {}
 
     subscript(kind: StoredKind) -> UInt64 {
-        get { byKind[Int(kind.rawValue) - 1] }
-        set { byKind[Int(kind.rawValue) - 1] = newValue }
+        get { byKind[kind.index] }
+        set { byKind[kind.index] = newValue }
     }
 
     var bytes: [UInt8] { ([last, restriction] + byKind).flatMap(\.bigEndianBytes) }

@@ -73,6 +73,22 @@ package struct TenantTable: Sendable {
         epoch += 1
     }
 
+    /// Replaces the API's settings of all tenants.
+    mutating func replaceStored(_ settings: [TenantName: TenantOverrides]) {
+        stored = settings
+        epoch += 1
+    }
+
+    /// The sorted names of the tenants whose settings may differ from those in `other`.
+    func names(differingFrom other: TenantTable) -> [TenantName] {
+        let all = Set(configured.keys).union(stored.keys).union(other.configured.keys)
+            .union(other.stored.keys).union([.standard])
+        return all.filter {
+            defaults != other.defaults || configured[$0] != other.configured[$0]
+                || stored[$0] != other.stored[$0]
+        }.sorted()
+    }
+
     /// The first conflict that arises if these settings override the configured ones.
     package func conflict(of overrides: TenantOverrides, for tenant: TenantName) -> String? {
         let base = defaults.applied(to: .standard)

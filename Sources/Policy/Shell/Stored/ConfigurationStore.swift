@@ -2,33 +2,153 @@ import Base
 
 /// This node's view of the replicated configuration. Shared by all threads.
 ///
+/// ```
+///   SystemMachine --publish--+-- rules and tenants unchanged ------------+--> snapshot
+///                            +-- helper thread: parse rules and tenants -+
+/// ```
+/// Revisions come into force whole and in order, so a new user never logs in under older rules.
+///
 /// Reading takes a lock for a moment and never waits for another node. To change the
 /// configuration, send `NodeRequest.changeConfiguration`. When that responds with `applied`, the
 /// change is in `snapshot` and in force on this node.
 package final class ConfigurationStore: Sendable {
+    /// The maximum number of callers that wait for a revision.
+    private static let waitersMax = 4_096
+
+    /// One revision of the configuration, with what is derived from it.
+    private struct View {
+        var configuration: StoredConfiguration
+        var isCurrent: Bool
+        var rules = StoredRuleTables()
+    }
+
     private struct State {
-        var snapshot = StoredConfiguration()
-        var isCurrent = false
+        var view = View(configuration: StoredConfiguration(), isCurrent: false)
+        /// The newest revision that waits for the helper thread. It replaces older ones.
+        var pending: View?
+        /// Whether the helper thread has work. Only that thread changes `view` meanwhile.
+        var isPreparing = false
+        var waiters: [(revision: UInt64, resume: @Sendable () -> Void)] = []
+        var wakeLoops: @Sendable () -> Void = {}
+        var admitsUsers = true
     }
 
     /// The settings of all tenants, from the configuration file and from this store.
     package let tenants: TenantStore
+    private let helper: BlockingPool?
     private let state = Guarded(State())
+    private let restrictions = AtomicCells(count: 1)
 
-    package init(tenants: TenantStore = TenantStore()) { self.tenants = tenants }
+    /// `helper` must have one thread. Without it, `publish` parses on the caller's thread.
+    package init(tenants: TenantStore = TenantStore(), helper: BlockingPool? = nil) {
+        self.tenants = tenants
+        self.helper = helper
+    }
+
+    // MARK: Reading
 
     /// The configuration that is in force. It may lack records until `isCurrent`.
-    package var snapshot: StoredConfiguration { state.withLock { $0.snapshot } }
+    package var snapshot: StoredConfiguration { state.withLock { $0.view.configuration } }
 
     /// Whether `snapshot` has every change that was made before this process joined its cluster.
     /// Until then, no access may be granted from what `snapshot` contains or lacks. Never becomes
     /// false again, so read it before `snapshot`. Stays false on a node that starts without a
     /// quorum.
-    package var isCurrent: Bool { state.withLock { $0.isCurrent } }
+    package var isCurrent: Bool { state.withLock { $0.view.isCurrent } }
+
+    /// Whether this node's `authentication.order` lets stored users log in.
+    package internal(set) var admitsUsers: Bool {
+        get { state.withLock { $0.admitsUsers } }
+        set { state.withLock { $0.admitsUsers = newValue } }
+    }
+
+    var ruleTables: StoredRuleTables { state.withLock { $0.view.rules } }
+
+    /// Increases after each change that may take access away from a connected client.
+    var restrictionCount: UInt64 { restrictions.acquire(0) }
 
     /// Why a tenant's settings conflict with each other or with this node's configuration file; nil
     /// if they can be stored.
     package func problem(with tenant: StoredTenant) -> String? {
         tenants.snapshot.conflict(of: tenant.settings, for: tenant.name)
+    }
+
+    /// Calls `resume` once the revision is in force, on any thread and possibly at once. Returns
+    /// false, and never calls it, if too many callers are waiting.
+    package func wait(for revision: UInt64, _ resume: @escaping @Sendable () -> Void) -> Bool {
+        let (isReached, isWaiting) = state.withLock { state in
+            if state.view.configuration.revision >= revision { return (true, false) }
+            guard state.waiters.count < Self.waitersMax else { return (false, false) }
+            state.waiters.append((revision, resume))
+            return (false, true)
+        }
+        if isReached { resume() }
+        return isReached || isWaiting
+    }
+
+    // MARK: Updating
+
+    /// Sets how to wake the loops, which notice a change only when they run a turn.
+    package func connect(wakeLoops: @escaping @Sendable () -> Void) {
+        state.withLock { $0.wakeLoops = wakeLoops }
+    }
+
+    /// Puts a new state of the local replica into force. Called only by the replica's loop.
+    package func publish(_ configuration: StoredConfiguration, isCurrent: Bool) {
+        var view = View(configuration: configuration, isCurrent: isCurrent)
+        let (needsHelper, wasPreparing) = state.withLock { state in
+            let old = state.view.configuration.revisions
+            let needsHelper =
+                state.isPreparing || old[.rules] != configuration.revisions[.rules]
+                || old[.tenant] != configuration.revisions[.tenant]
+            view.rules = state.view.rules
+            defer { state.isPreparing = needsHelper }
+            if needsHelper { state.pending = view }
+            return (needsHelper, state.isPreparing)
+        }
+        guard needsHelper else { return install(view) }
+        guard !wasPreparing else { return }
+        if helper?.submit({ self.preparePending() }) != true { preparePending() }
+    }
+
+    private func preparePending() {
+        while let (new, old) = takePending() {
+            var view = new
+            let revisions = view.configuration.revisions
+            view.rules =
+                revisions[.rules] == old.rules.revision
+                ? old.rules : StoredRuleTables(view.configuration, reusing: old.rules)
+            if revisions[.tenant] != old.configuration.revisions[.tenant] {
+                tenants.replaceStored(view.configuration.tenantSettings)
+            }
+            install(view)
+        }
+    }
+
+    private func takePending() -> (new: View, old: View)? {
+        state.withLock { state in
+            state.isPreparing = state.pending != nil
+            return state.pending.take().map { ($0, state.view) }
+        }
+    }
+
+    private func install(_ view: View) {
+        let revision = view.configuration.revision
+        // The old view may be large, so it is returned and freed outside the lock.
+        let (old, resumed, wakeLoops) = state.withLock { state in
+            let old = state.view
+            state.view = view
+            state.view.isCurrent = view.isCurrent || old.isCurrent
+            let resumed = state.waiters.filter { $0.revision <= revision }
+            state.waiters.removeAll { $0.revision <= revision }
+            return (old, resumed, state.wakeLoops)
+        }
+        let (before, after) = (old.configuration.revisions, view.configuration.revisions)
+        let isRestricted = before.restriction != after.restriction
+        if isRestricted { restrictions.publish(0, restrictions.load(0) + 1) }
+        if isRestricted || before[.tenant] != after[.tenant] || view.isCurrent && !old.isCurrent {
+            wakeLoops()
+        }
+        for waiter in resumed { waiter.resume() }
     }
 }

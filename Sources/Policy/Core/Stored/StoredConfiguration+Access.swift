@@ -1,0 +1,61 @@
+import Base
+
+/// The lookups that decide whether a client may connect.
+extension StoredConfiguration {
+    /// Whether a client is banned before it has been authenticated. As in `BanTable`, only client
+    /// ID and network bans of the whole cluster are checked.
+    package func bans(_ request: AuthenticationRequest, _ now: WallTime) -> Bool {
+        self[.ban].count > 0
+            && (bans(.client(request.clientID), in: nil, now)
+                || bans(request.address, in: nil, now))
+    }
+
+    /// Whether an authenticated client is banned.
+    package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
+        guard self[.ban].count > 0 else { return false }
+        let names = [client.user] + client.qualifiedNames
+        return [nil, client.tenant].contains { tenant in
+            bans(.client(client.clientID), in: tenant, now)
+                || names.contains { bans(.user($0), in: tenant, now) }
+                || bans(client.address, in: tenant, now)
+        }
+    }
+
+    private func bans(_ target: StoredBan.Target, in tenant: TenantName?, _ now: WallTime) -> Bool {
+        holdsBan(at: StoredKey.ban(target, in: tenant).bytes, now)
+    }
+
+    /// Looks the address up once for each prefix length that is in use.
+    private func bans(_ address: IPAddress?, in tenant: TenantName?, _ now: WallTime) -> Bool {
+        guard let address else { return false }
+        let common = StoredKey(kind: .ban, tenant: tenant, name: [StoredBan.Target.networkTag])
+            .bytes
+        var shortest: UInt8 = 0
+        while let next = self[.ban].first(from: common + [shortest]), next.key.starts(with: common),
+            let length = next.key.dropFirst(common.count).first, length <= 128
+        {
+            let network = StoredBan.Target.bytes(of: address, prefixCount: Int(length))
+            if holdsBan(at: common + network, now) { return true }
+            shortest = length + 1
+        }
+        return false
+    }
+
+    private func holdsBan(at key: [UInt8], _ now: WallTime) -> Bool {
+        self[.ban][key].map { now < StoredBan.until(of: $0.recordValue) } ?? false
+    }
+
+    /// A number that changes with the user's password hash; nil if there is no such user. Cheaper
+    /// than decoding the record.
+    func fingerprint(of user: String, in tenant: TenantName) -> UInt64? {
+        guard self[.user].count > 0 else { return nil }
+        // FNV-1a. The value is a salted hash already, so nobody can choose a collision.
+        return self[.user][StoredKey.user(user, in: tenant).bytes]?.recordValue
+            .reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+    }
+
+    /// The entry to verify in place of an unknown user's: see `PasswordTable.decoy`.
+    func decoy(_ number: UInt64) -> PasswordEntry? {
+        self[.user].sample(number).flatMap { Versioned<StoredUser>($0)?.record.password }
+    }
+}

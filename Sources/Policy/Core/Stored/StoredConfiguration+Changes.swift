@@ -1,0 +1,108 @@
+import Base
+
+/// Changes to the replicated configuration. They depend only on their arguments, so that every
+/// replica reaches the same state.
+extension StoredConfiguration {
+    /// Receives each pair to write to disk. A nil value deletes the pair.
+    package typealias Write = (_ key: [UInt8], _ value: [UInt8]?) -> Void
+
+    /// The key of `revisions`. The keys of records begin with their kind, which is never 0.
+    private static let revisionsKey: [UInt8] = [0]
+    /// The most expired bans that one call of `removeExpiredBans` deletes.
+    private static let expiredPerCall = 1_000
+
+    /// Applies a batch completely or not at all.
+    package mutating func apply(_ batch: [StoredChange], write: Write) -> StoredOutcome {
+        var check = StoredBatchCheck()
+        var existed: [Bool] = []
+        for (index, change) in batch.enumerated() {
+            let current = check.revision(of: change.key, in: self)
+            guard change.condition.holds(current) else {
+                return .conflict(index: index, revision: current)
+            }
+            guard check.add(change, to: self) else { return .full(index: index) }
+            existed.append(current != nil)
+        }
+        let effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)
+        commit(effective, write)
+        return .applied(revision: revision, existed: existed)
+    }
+
+    /// When the next ban expires.
+    package var nextExpiry: WallTime {
+        banExpiries.first(from: []).map { WallTime(milliseconds: UInt64(bigEndianBytes: $0.key)) }
+            ?? .distantFuture
+    }
+
+    package mutating func removeExpiredBans(at now: WallTime, write: Write) {
+        var expired: [StoredChange] = []
+        banExpiries.scan(from: []) { pair in
+            guard UInt64(bigEndianBytes: pair.key) <= now.milliseconds else { return false }
+            if let key = StoredKey(bytes: pair.key.dropFirst(8)) { expired.append(.delete(key)) }
+            return expired.count < Self.expiredPerCall
+        }
+        commit(expired, write)
+    }
+
+    /// Restores a pair that was passed to a `Write`. Ignores kinds that this release does not know.
+    package mutating func load(key: [UInt8], value: [UInt8]) {
+        if key == Self.revisionsKey {
+            revisions = StoredRevisions(bytes: value)
+        } else if let kind = key.first.flatMap(StoredKind.init) {
+            set(key, of: kind, to: value)
+        }
+    }
+
+    private mutating func commit(_ changes: [StoredChange], _ write: Write) {
+        guard !changes.isEmpty else { return }
+        revisions.last += 1
+        let revision = revisions.last
+        for change in changes {
+            let key = change.key.bytes
+            if mayRestrict(change, key) { revisions.restriction = revision }
+            revisions[change.key.kind] = revision
+            let value = change.value.map { revision.bigEndianBytes + $0 }
+            set(key, of: change.key.kind, to: value)
+            write(key, value)
+        }
+        write(Self.revisionsKey, revisions.bytes)
+    }
+
+    /// Whether connections must be checked again after this change. A new user needs no check.
+    private func mayRestrict(_ change: StoredChange, _ key: [UInt8]) -> Bool {
+        switch change.key.kind {
+        case .tenant: change.value == nil
+        case .user: self[.user][key].map { $0.recordValue != change.value?[...] } ?? false
+        case .rules: true
+        case .ban: change.value != nil
+        case .apiKey: false
+        }
+    }
+
+    /// Sets or removes a pair, and keeps the indexes equal to the maps.
+    private mutating func set(_ key: [UInt8], of kind: StoredKind, to value: [UInt8]?) {
+        switch kind {
+        case .ban:
+            Self.update(&banExpiries, prefixCount: 8, key, from: maps[kind.index][key], to: value)
+        case .apiKey:
+            Self.update(
+                &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
+                from: maps[kind.index][key], to: value)
+        case .tenant, .user, .rules: break
+        }
+        if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
+    }
+
+    /// Updates an index whose keys are the start of a record's value, and then the record's key.
+    private static func update(
+        _ index: inout SortedPairs, prefixCount: Int, _ key: [UInt8], from old: SortedPairs.Pair?,
+        to value: [UInt8]?
+    ) {
+        if let old, old.recordValue.count >= prefixCount {
+            index.remove(old.recordValue.prefix(prefixCount) + key)
+        }
+        if let new = value?.dropFirst(8), new.count >= prefixCount {
+            index.put(new.prefix(prefixCount) + key, [])
+        }
+    }
+}
