@@ -209,11 +209,9 @@ if !coreOnly {
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "KV", "Policy", "Broker", "CResources",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
-                .product(name: "HummingbirdTLS", package: "hummingbird"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),

@@ -1,6 +1,8 @@
 import Base
 import Foundation
 import HTTPTypes
+import HummingbirdCore
+import NIOCore
 
 /// An HTTP response: the status, a few headers and the complete body.
 struct APIResponse: Sendable {
@@ -12,12 +14,6 @@ struct APIResponse: Sendable {
     /// client's input.
     var endsConnection = false
 
-    static func json(
-        _ value: JSONValue, status: HTTPResponse.Status = .ok
-    ) -> APIResponse {
-        APIResponse(status: status, contentType: "application/json", body: value.encoded)
-    }
-
     /// Encodes `value` as JSON. Properties that are nil are omitted.
     static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) -> APIResponse {
         guard let body = try? JSONEncoder.api.encode(value) else {
@@ -27,11 +23,28 @@ struct APIResponse: Sendable {
         return APIResponse(status: status, contentType: "application/json", body: Array(body))
     }
 
+    static func json(_ value: JSONValue) -> APIResponse { json(value, status: .ok) }
+
     static func text(_ text: String, contentType: String) -> APIResponse {
         APIResponse(status: .ok, contentType: contentType, body: Array(text.utf8))
     }
 
     static let nothing = APIResponse(status: .noContent, contentType: nil)
+}
+
+extension Response {
+    init(_ response: APIResponse) {
+        self.init(
+            status: response.status,
+            body: response.body.isEmpty
+                ? ResponseBody() : ResponseBody(byteBuffer: ByteBuffer(bytes: response.body)))
+        headers[.contentType] = response.contentType
+        headers[.contentLength] = response.status == .noContent ? nil : String(response.body.count)
+        headers[.cacheControl] = "no-store"
+        headers[.xContentTypeOptions] = "nosniff"
+        if response.endsConnection { headers[.connection] = "close" }
+        for (name, value) in response.headers { headers[name] = value }
+    }
 }
 
 extension JSONEncoder {
@@ -80,12 +93,19 @@ struct Problem: Error, Sendable {
     }
 
     var response: APIResponse {
-        let body: JSONValue = [
-            "type": "about:blank", "title": .text(status.reasonPhrase),
-            "status": .integer(status.code), "code": .text(code), "detail": .text(detail),
-        ]
-        return APIResponse(
-            status: status, contentType: "application/problem+json", headers: headers,
-            body: body.encoded, endsConnection: endsConnection)
+        var response = APIResponse.json(
+            Body(title: status.reasonPhrase, status: status.code, code: code, detail: detail),
+            status: status)
+        response.contentType = "application/problem+json"
+        response.headers = headers
+        response.endsConnection = endsConnection
+        return response
+    }
+
+    private struct Body: Encodable {
+        let type = "about:blank"
+        let title: String
+        let status: Int
+        let code, detail: String
     }
 }

@@ -53,4 +53,6 @@ package enum AdminLimits {
     package static let presplitConcurrency = 8
     /// The maximum nesting depth of a JSON document.
     package static let jsonDepthMax = 16
+    /// The maximum number of values in a JSON document. It bounds the decoder's memory.
+    package static let jsonValuesMax = 2_000_000
 }

@@ -85,55 +85,6 @@ struct AdminRequest: Sendable {
                 "the body must be sent as application/json")
         }
     }
-
-    /// Parses the body as a JSON object that may have only the members in `names`. Null members are
-    /// dropped. Being replaced by `decode`.
-    func object(_ names: Set<String>) throws(Problem) -> JSONValue {
-        try requireJSON()
-        let document: JSONValue
-        do throws(JSONError) {
-            document = try JSONReader.decode(body)
-        } catch {
-            throw .badRequest("jsonInvalid", "\(error.problem), at byte \(error.offset)")
-        }
-        guard let members = document.members else {
-            throw .badRequest("jsonInvalid", "the body must be a JSON object")
-        }
-        for member in members where !names.contains(member.name) {
-            throw .badRequest(
-                "memberUnknown", "unknown member '\(member.name)' in the request body")
-        }
-        return .object(members.filter { $0.value != .null })
-    }
-}
-
-extension JSONValue {
-    func text(_ name: String) throws(Problem) -> String? {
-        guard let value = self[name] else { return nil }
-        guard let text = value.text else { throw .member(name, "a string") }
-        return text
-    }
-
-    func flag(_ name: String) throws(Problem) -> Bool? {
-        guard let value = self[name] else { return nil }
-        guard let flag = value.flag else { throw .member(name, "true or false") }
-        return flag
-    }
-
-    func integer(_ name: String, _ range: ClosedRange<Int>) throws(Problem) -> Int? {
-        guard let value = self[name] else { return nil }
-        guard let number = value.integer, range.contains(number) else {
-            throw .member(name, "an integer from \(range.lowerBound) to \(range.upperBound)")
-        }
-        return number
-    }
-
-    /// Returns a base64-encoded member as bytes.
-    func bytes(_ name: String) throws(Problem) -> [UInt8]? {
-        guard let text = try text(name) else { return nil }
-        guard let bytes = Base64.decode(Array(text.utf8)) else { throw .member(name, "base64") }
-        return bytes
-    }
 }
 
 extension Problem {

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import EventLoops
 import Foundation
 import HTTPTypes
 import HummingbirdCore
@@ -19,6 +20,8 @@ package struct AdminOptions: Sendable {
     package var proxyProtocol = false
     /// Proxies whose PROXY header or `X-Forwarded-For` names the client.
     package var trustedNetworks: [IPNetwork] = []
+    /// The current TLS context, or nil for plain HTTP.
+    package var tls: TLSContextStore?
     /// Also serve BifroMQ's API (`admin.bifromqAPI`).
     package var servesBifroMQ = false
     /// Logs a request that has no valid key. May be called on any thread.
@@ -72,9 +75,7 @@ package final class AdminServer {
         if !options.address.isLocal, state.keyTable.isEmpty {
             throw .needsKeys("\(options.address)")
         }
-        let responder = AdminResponder(
-            adminGateway: adminGateway, state: state, options: options,
-            refusals: RefusalLog(options.logRefusal))
+        let responder = AdminResponder(options, adminGateway: adminGateway, state: state)
         let started = Self.group.next().makePromise(of: String?.self)
         let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended
@@ -108,8 +109,7 @@ package final class AdminServer {
         _ options: AdminOptions, _ responder: AdminResponder, _ connections: OpenConnections,
         _ started: EventLoopPromise<String?>
     ) -> Server<ClientChannel> {
-        var logger = Logger(label: "admin") { _ in SwiftLogNoOpLogHandler() }
-        logger.logLevel = .critical
+        let logger = Logger.silent
         let bind: BindAddress =
             switch options.address {
             case .ip(let ip, let port): .hostname("\(ip)", port: Int(port))

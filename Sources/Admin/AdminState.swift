@@ -14,6 +14,7 @@ package final class AdminState: Sendable {
 
     package let version: String
     package let startedAtMilliseconds: UInt64
+    let process: ProcessControl
     private let keys: Guarded<APIKeyTable>
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
@@ -21,8 +22,10 @@ package final class AdminState: Sendable {
     private let snapshot = Guarded<[WorkerIndex: MetricsSnapshot]>([:])
 
     package init(
-        version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int
+        version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int,
+        process: ProcessControl
     ) {
+        self.process = process
         self.version = version
         self.startedAtMilliseconds = startedAtMilliseconds
         self.keys = Guarded(keys)

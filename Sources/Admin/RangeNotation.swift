@@ -31,7 +31,3 @@ package enum RangeNotation {
         }
     }
 }
-
-extension RangeID {
-    var json: JSONValue { .text(RangeNotation.text(of: self)) }
-}

@@ -9,7 +9,8 @@ struct APIKeyCommand: ParsableCommand {
         commandName: "apikey", abstract: "Create or remove an HTTP API key.",
         discussion: """
             The key is printed once, and the file stores only its digest. If the name already \
-            exists, its key is replaced. The file is created if it does not exist.
+            exists, its key is replaced and keeps its role and tenant. The file is created if it \
+            does not exist.
             """)
 
     @Argument(help: "The key file (admin.apiKeyFile).")
@@ -21,13 +22,40 @@ struct APIKeyCommand: ParsableCommand {
     @Flag(name: [.long, .customShort("D")], help: "Remove the key.")
     var delete = false
 
+    @Option(help: "The key's role: viewer, operator or admin. A new key is an admin by default.")
+    var role: String?
+
+    @Option(help: "Limit the key to this tenant.")
+    var tenant: String?
+
+    func validate() throws {
+        if let role, APIRole(rawValue: role) == nil {
+            throw ValidationError("'\(role)' is not a role; use viewer, operator or admin")
+        }
+        if let tenant, TenantName(tenant) == nil {
+            throw ValidationError(
+                "'\(tenant)' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' "
+                    + "and '.'")
+        }
+    }
+
     func run() throws {
         let key = "apus_" + SecureRandom.bytes(32).map(Self.hex).joined()
-        guard let line = APIKeyTable.line(name: name, key: key) else {
+        let before = try EntryFile.read(file)
+        // Replacing a key must not widen its access, so the old entry has to be readable.
+        let old =
+            delete
+            ? nil
+            : try EntryFile.attempt { try APIKeyTable(before, path: file) }.entries?
+                .first { $0.name == name }
+        guard
+            let line = APIKeyTable.line(
+                name: name, key: key, role: role.flatMap(APIRole.init) ?? old?.role ?? .admin,
+                tenant: tenant.flatMap { TenantName($0) } ?? old?.tenant)
+        else {
             throw ValidationError(
                 "'\(name)' is not a valid key name; use 1 to 64 letters, digits, '-', '_' and '.'")
         }
-        let before = try EntryFile.read(file)
         let edited = try EntryFile.attempt {
             try EntryLines.edit(before, path: file, name: name, line: delete ? nil : line)
         }

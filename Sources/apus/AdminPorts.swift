@@ -6,6 +6,9 @@ import Policy
 /// The HTTP listeners of a node. They all share the same API keys.
 final class AdminPorts {
     private let state: AdminState
+    let control: AdminControl
+    private let certificates: CertificateStore
+    private let log: ProcessLog
     private var servers: [AdminServer] = []
     /// The name and bound address of each listener, in configuration order.
     private(set) var listeners: [(name: String, address: String)] = []
@@ -14,15 +17,19 @@ final class AdminPorts {
     /// port opens.
     init(
         _ configuration: Configuration, adminGateway: AdminGateway, keys: APIKeyTable,
-        log: ProcessLog
+        certificates: CertificateStore, log: ProcessLog, sinks: [any EventSink]
     ) throws(AdminError) {
+        self.certificates = certificates
+        self.log = log
+        control = AdminControl(configuration.log, log: log, sinks: sinks)
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
-            keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax)
+            keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI)
         for listener in configuration.listeners where listener.kind == .http {
             var options = AdminOptions(address: listener.address)
             options.proxyProtocol = listener.proxyProtocol
             options.trustedNetworks = listener.trustedNetworks
+            options.tls = certificates.context(of: listener.name)
             options.logRefusal = { log.write(.notice, $0) }
             do throws(AdminError) {
                 let server = try AdminServer(options, adminGateway: adminGateway, state: state)
@@ -37,6 +44,13 @@ final class AdminPorts {
 
     /// Reloads the key file. If it is invalid, the old keys stay in effect.
     func reload(_ configuration: Configuration) throws(PolicyFileError) {
+        for listener in configuration.listeners
+        where listener.kind == .http
+            && listener.usesTLS != (certificates.context(of: listener.name) != nil)
+        {
+            log.write(
+                .warning, "listener \(listener.name): turning TLS on or off requires a restart")
+        }
         state.reload(
             keys: try APIKeyTable.read(configuration.admin.apiKeyFile),
             bodyBytesMax: configuration.admin.bodyBytesMax)

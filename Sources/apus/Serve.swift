@@ -61,7 +61,9 @@ enum Serve {
         let adminGateway = AdminGateway(configuration: access.store)
         options.adminGateway = adminGateway
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
-            try AdminPorts(configuration, adminGateway: adminGateway, keys: keys, log: log)
+            try AdminPorts(
+                configuration, adminGateway: adminGateway, keys: keys, certificates: certificates,
+                log: log, sinks: options.sinks)
         }
         defer { admin.stop() }
         options.notice = { text in

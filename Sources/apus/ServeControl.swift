@@ -49,6 +49,7 @@ final class ServeControl: @unchecked Sendable {
     }
 
     func start() {
+        admin.control.nodeStarted(node)
         let thread = Thread { self.run() }
         thread.name = "control"
         thread.start()
@@ -115,6 +116,8 @@ final class ServeControl: @unchecked Sendable {
     private func reload() {
         systemd.reloading()
         defer { systemd.ready() }
+        admin.control.beginReload()
+        defer { admin.control.endReload() }
         let outcome = readAgain()
         for warning in outcome.warnings { log.write(.warning, "\(warning)") }
         for error in outcome.errors { log.write(.error, "\(error)") }
@@ -148,7 +151,7 @@ final class ServeControl: @unchecked Sendable {
             report(.reloadFailed(subject: "API keys", reason: "\(error)"))
         }
         reloadWebhooks(fresh.webhooks)
-        log.set(fresh.log.level)
+        admin.control.set(fresh.log)
         node.setSysTopics(interval: fresh.sysTopicsInterval)
         logOptionsNeedingRestart(fresh)
         configuration.shutdown = fresh.shutdown
@@ -182,6 +185,7 @@ final class ServeControl: @unchecked Sendable {
     }
 
     private func report(_ event: NodeEvent) {
+        admin.control.note(event)
         let record = EventRecord(
             milliseconds: Clocks.wall.milliseconds, tenant: "", subject: nil, event: .node(event))
         for sink in sinks where sink.wanted.contains(record.event.kind) {

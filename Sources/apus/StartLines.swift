@@ -61,7 +61,9 @@ enum StartLines {
         case .tls: text += "MQTT over TLS on \(address)"
         case .ws: text += "MQTT over WebSocket on \(address)\(path)"
         case .wss: text += "MQTT over WebSocket and TLS on \(address)\(path)"
-        case .http: text += "API, health and metrics on http://\(address)"
+        case .http:
+            let scheme = listener?.usesTLS == true ? "https" : "http"
+            text += "API, health and metrics on \(scheme)://\(address)"
         case .links: text += "links from other nodes on \(address)"
         case .gossip: text += "gossip on \(address), UDP and TCP"
         case .tcp, nil: text += "MQTT on \(address)"

@@ -106,6 +106,7 @@ let eventSamples: [(name: String, event: Event)] = [
     ("STALE_SERVED", .node(.staleServed(topic: "x"))),
     ("SETTINGS_CHANGED", .node(.settingsChanged(settings: ["x"]))),
     ("RELOADED", .node(.reloaded(subject: "x"))),
+    ("AUDIT", .node(.audit(AuditEvent(method: "x", target: "x", status: 1)))),
     ("RELOAD_FAILED", .node(.reloadFailed(subject: "x", reason: "x"))),
     ("CERTIFICATE_EXPIRING", .node(.certificateExpiring(path: "x", days: 1))),
     ("ACCEPT_PAUSED", .node(.acceptPaused(listener: "x", reason: "x"))),

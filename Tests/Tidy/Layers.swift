@@ -33,7 +33,9 @@ enum Layers {
             ]),
         Row(
             module: "Admin", layer: 8,
-            imports: ["Base", "MQTT", "Cluster", "KV", "Policy", "Broker", "CResources"]),
+            imports: [
+                "Base", "MQTT", "EventLoops", "Cluster", "KV", "Policy", "Broker", "CResources",
+            ]),
         Row(module: "Integrations", layer: 8, imports: ["Base", "MQTT", "Policy"]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
@@ -58,7 +60,7 @@ enum Layers {
         "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization", "Logging",
         "Hummingbird", "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
         "AsyncHTTPClient", "JWTKit", "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
-        "NIOFoundationCompat", "NIOSSL", "HummingbirdTLS", "Yams",
+        "NIOFoundationCompat", "NIOSSL", "Yams",
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
 

@@ -1,21 +1,14 @@
-import Foundation
-
 /// Decodes request bodies with `JSONDecoder`, and reports what is wrong with one as a `Problem`.
 enum RequestBody {
     static func decode<Body: Decodable>(_ type: Body.Type, from bytes: [UInt8]) throws(Problem)
         -> Body
     {
-        do throws(JSONError) {
-            _ = try JSONReader.decode(bytes)
-        } catch {
-            throw .badRequest("jsonInvalid", "\(error.problem), at byte \(error.offset)")
-        }
         do {
-            return try JSONDecoder().decode(Strict<Body>.self, from: Data(bytes)).value
+            return try JSONReader.decode(Strict<Body>.self, from: bytes).value
         } catch let problem as Problem {
             throw problem
         } catch {
-            throw .badRequest("jsonInvalid", "the body is not valid JSON")
+            throw .badRequest("jsonInvalid", "\(JSONError(error))")
         }
     }
 }
@@ -27,6 +20,8 @@ extension Problem {
             self = problem
         } else if case DecodingError.keyNotFound(let key, _) = error {
             self = .missing(Self.name(path + [key]))
+        } else if type == String.self, !Self.isMismatch(error) {
+            self = .badRequest("jsonInvalid", "'\(Self.name(path))' has an invalid escape sequence")
         } else if path.isEmpty {
             self = .badRequest("jsonInvalid", "the body must be a JSON object")
         } else {
@@ -44,6 +39,12 @@ extension Problem {
             if let index = key.intValue { return text + "[\(index)]" }
             return text.isEmpty ? key.stringValue : text + "." + key.stringValue
         }
+    }
+
+    private static func isMismatch(_ error: any Error) -> Bool {
+        if case DecodingError.typeMismatch = error { return true }
+        if case DecodingError.valueNotFound = error { return true }
+        return false
     }
 
     private static func expectation(_ type: Any.Type) -> String {

@@ -15,10 +15,7 @@ enum BalancerEndpoint {
         guard case .balancer(let status) = try await request.client.queryOrThrow(.balancer) else {
             throw Problem(.unavailable)
         }
-        return .json([
-            "isPaused": .flag(status.isPaused), "loops": .list(status.loops.map(\.json)),
-            "decisions": .list(status.decisions.map(\.json)),
-        ])
+        return .json(Balancer(status))
     }
 
     static func pause(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -38,31 +35,49 @@ enum BalancerEndpoint {
     }
 }
 
-extension AdminBalancerStatus.Loop {
-    fileprivate var json: JSONValue {
-        [
-            "node": address.node.json, "loop": address.worker.json,
-            "utilizationPercent": .integer(utilization / 10), "rangesLed": .integer(rangesLed),
-            "load": .integer(load),
-        ]
+private struct Balancer: Encodable {
+    let isPaused: Bool
+    let loops: [LoopLoad]
+    let decisions: [Decision]
+
+    init(_ status: AdminBalancerStatus) {
+        isPaused = status.isPaused
+        loops = status.loops.map(LoopLoad.init)
+        decisions = status.decisions.map(Decision.init)
     }
 }
 
-extension BalancerDecision {
-    fileprivate var json: JSONValue {
-        var members = [
-            JSONMember("decidedAt", .integer(Int(clamping: time.milliseconds))),
-            JSONMember("action", .text(action.name)), JSONMember("range", range.json),
-            JSONMember("node", source.node.json), JSONMember("loop", source.worker.json),
-            JSONMember("reason", .text(reason)), JSONMember("outcome", .text(outcome)),
-            JSONMember("load", .integer(load)), JSONMember("bytes", .integer(bytes)),
-            JSONMember("keys", .integer(keys)), JSONMember("sourceAmount", .integer(sourceAmount)),
-            JSONMember("targetAmount", .integer(targetAmount)),
-        ]
-        if let target {
-            members.append(JSONMember("targetNode", target.node.json))
-            if action == .moveHome { members.append(JSONMember("targetLoop", target.worker.json)) }
-        }
-        return .object(members)
+private struct LoopLoad: Encodable {
+    let node: UInt64
+    let loop, utilizationPercent, rangesLed, load: Int
+
+    init(_ status: AdminBalancerStatus.Loop) {
+        node = status.address.node.rawValue
+        loop = Int(status.address.worker.rawValue)
+        utilizationPercent = status.utilization / 10
+        rangesLed = status.rangesLed
+        load = status.load
+    }
+}
+
+private struct Decision: Encodable {
+    let decidedAt, node: UInt64
+    let action, range, reason, outcome: String
+    let loop, load, bytes, keys, sourceAmount, targetAmount: Int
+    let targetNode: UInt64?
+    let targetLoop: Int?
+
+    init(_ decision: BalancerDecision) {
+        decidedAt = decision.time.milliseconds
+        action = decision.action.name
+        range = RangeNotation.text(of: decision.range)
+        node = decision.source.node.rawValue
+        loop = Int(decision.source.worker.rawValue)
+        (reason, outcome) = (decision.reason, decision.outcome)
+        (load, bytes, keys) = (decision.load, decision.bytes, decision.keys)
+        (sourceAmount, targetAmount) = (decision.sourceAmount, decision.targetAmount)
+        targetNode = decision.target?.node.rawValue
+        targetLoop =
+            decision.action == .moveHome ? decision.target.map { Int($0.worker.rawValue) } : nil
     }
 }

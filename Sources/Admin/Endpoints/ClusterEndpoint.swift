@@ -22,10 +22,9 @@ enum ClusterEndpoint {
         else {
             throw Problem(.unavailable)
         }
-        return .json([
-            "nodes": .list(nodes.map(\.json)),
-            "toleratedFailures": .integer(health.toleratedFailures),
-        ])
+        return .json(
+            NodeList(
+                nodes: nodes.map(NodeSummary.init), toleratedFailures: health.toleratedFailures))
     }
 
     /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join
@@ -33,7 +32,7 @@ enum ClusterEndpoint {
     static func initialize(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.queryOrThrow(.clusterInit)
-        return .json(["node": request.client.adminGateway.node.json], status: .created)
+        return .json(["node": request.client.adminGateway.node.rawValue], status: .created)
     }
 
     /// Moves leadership and clients away from the node, which remains a member.
@@ -76,24 +75,30 @@ enum ClusterEndpoint {
     }
 }
 
-extension AdminNode {
-    var json: JSONValue {
-        [
-            "id": node.json, "address": .text(address),
-            "state": .text("\(state)"), "isAnswering": .flag(isAnswering),
-            "isDrained": .flag(isDrained), "isReachable": .flag(isReachable),
-            "starts": .integer(Int(clamping: epoch.rawValue)),
-            "rangesLed": .integer(Int(rangesLed)), "rangesVoted": .integer(Int(rangesVoted)),
-            "rangesFollowed": .integer(Int(rangesFollowed)), "version": .text(itself.version),
-            "clientAddress": .text(itself.clientAddress), "clients": .integer(Int(itself.clients)),
-        ]
+private struct NodeList: Encodable {
+    let nodes: [NodeSummary]
+    let toleratedFailures: Int
+}
+
+private struct NodeSummary: Encodable {
+    let id: UInt64
+    let address, state, version, clientAddress: String
+    let isAnswering, isDrained, isReachable: Bool
+    let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
+
+    init(_ node: AdminNode) {
+        id = node.node.rawValue
+        address = node.address
+        state = "\(node.state)"
+        version = node.itself.version
+        clientAddress = node.itself.clientAddress
+        isAnswering = node.isAnswering
+        isDrained = node.isDrained
+        isReachable = node.isReachable
+        starts = Int(clamping: node.epoch.rawValue)
+        rangesLed = Int(node.rangesLed)
+        rangesVoted = Int(node.rangesVoted)
+        rangesFollowed = Int(node.rangesFollowed)
+        clients = Int(node.itself.clients)
     }
-}
-
-extension NodeID {
-    var json: JSONValue { .integer(Int(clamping: rawValue)) }
-}
-
-extension WorkerIndex {
-    var json: JSONValue { .integer(Int(rawValue)) }
 }

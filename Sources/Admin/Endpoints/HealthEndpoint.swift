@@ -21,16 +21,10 @@ enum HealthEndpoint {
             guard case .health(let health) = response else { return nil }
             return health.toleratedFailures
         }
-        let body: JSONValue = [
-            "status": .text(reasons.isEmpty ? "ready" : "notReady"),
-            "reasons": .list(
-                reasons.map {
-                    .object([
-                        JSONMember("code", .text($0.code)), JSONMember("detail", .text($0.detail)),
-                    ])
-                }),
-            "toleratedFailures": .integer(tolerated.min() ?? 0),
-        ]
+        let body = ReadinessBody(
+            status: reasons.isEmpty ? "ready" : "notReady",
+            reasons: reasons.map { ReadinessBody.Reason(code: $0.code, detail: $0.detail) },
+            toleratedFailures: tolerated.min() ?? 0)
         return .json(body, status: reasons.isEmpty ? .ok : .serviceUnavailable)
     }
 
@@ -77,4 +71,14 @@ enum HealthEndpoint {
         }
         return reasons
     }
+}
+
+private struct ReadinessBody: Encodable {
+    struct Reason: Encodable {
+        let code, detail: String
+    }
+
+    let status: String
+    let reasons: [Reason]
+    let toleratedFailures: Int
 }

@@ -13,16 +13,28 @@ enum PresplitEndpoint {
         Route("POST", "/api/v1/cluster/presplit", role: .operator, scope: .cluster, presplit)
     ]
 
+    private struct Body: Decodable {
+        let store: String?
+        let count: Int?
+    }
+
+    private struct Progress: Encodable {
+        let store: String
+        let ranges: Int
+        let isComplete: Bool
+    }
+
     static func presplit(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        let document = try request.object(["store", "count"])
-        guard let store = try document.text("store").flatMap(RangeNotation.store(named:)) else {
+        let body = try request.decode(Body.self)
+        guard let store = body.store.flatMap(RangeNotation.store(named:)) else {
             throw .member("store", "dist, inbox or retain")
         }
-        guard let count = try document.integer("count", 1...SplitLimits.rangesPerStoreMax) else {
+        guard let count = try body.count.checked("count", 1...SplitLimits.rangesPerStoreMax) else {
             throw .member("count", "the desired number of ranges")
         }
         guard store != .system else { throw .systemNotSplittable }
+        request.audit.describe("\(count) ranges of store \(store)")
         let client = request.client
         let end = client.limit(AdminLimits.presplitTime)
         var ranges = try await client.ranges().filter { $0.id.store == store }
@@ -37,10 +49,8 @@ enum PresplitEndpoint {
         if ranges.count == initialCount, let obstacle {
             throw Problem(.serviceUnavailable, obstacle.code, obstacle.detail).retryAfterOneSecond
         }
-        return .json([
-            "store": .text("\(store)"), "ranges": .integer(ranges.count),
-            "isComplete": .flag(ranges.count >= count),
-        ])
+        return .json(
+            Progress(store: "\(store)", ranges: ranges.count, isComplete: ranges.count >= count))
     }
 
     /// Makes the next splits of the plan concurrently. Returns the error of one that failed.

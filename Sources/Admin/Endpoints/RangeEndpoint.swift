@@ -13,6 +13,24 @@ enum RangeEndpoint {
             transfer),
     ]
 
+    private struct SplitBody: Decodable {
+        var key: String?
+        var boundaryVersion: Int?
+    }
+
+    private struct SplitResult: Encodable {
+        let range, newRange, key: String
+    }
+
+    private struct TransferBody: Decodable {
+        let node: Int?
+    }
+
+    private struct TransferResult: Encodable {
+        let range: String
+        let leader: UInt64
+    }
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("store")
         var ranges = try await request.client.ranges()
@@ -22,14 +40,15 @@ enum RangeEndpoint {
             }
             ranges.removeAll { $0.id.store != store }
         }
-        return .json(["ranges": .list(ranges.map(\.json))])
+        return .json(["ranges": ranges.map(RangeSummary.init)])
     }
 
     static func split(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        let document = request.body.isEmpty ? [:] : try request.object(["key", "boundaryVersion"])
-        let key = try key(in: document)
-        let version = try document.integer("boundaryVersion", 1...Int.max).map(UInt64.init)
+        let body = request.body.isEmpty ? SplitBody() : try request.decode(SplitBody.self)
+        let key = try key(body.key)
+        let version = try body.boundaryVersion.checked("boundaryVersion", 1...Int.max)
+            .map(UInt64.init)
         let range = try await range(of: request)
         guard range.id.store != .system else { throw .systemNotSplittable }
         // Of two requests that have seen the same boundaries, only one splits the range.
@@ -40,29 +59,31 @@ enum RangeEndpoint {
             throw Problem(outcome, of: range) ?? Problem(.unknown)
         }
         await request.client.waitForRanges { $0.contains { $0.id == upper } }
-        return .json([
-            "range": range.id.json, "newRange": upper.json,
-            "key": .text(RangeNotation.text(of: start)),
-        ])
+        return .json(
+            SplitResult(
+                range: RangeNotation.text(of: range.id), newRange: RangeNotation.text(of: upper),
+                key: RangeNotation.text(of: start)))
     }
 
     static func transfer(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        guard let id = try request.object(["node"]).integer("node", 1...Int.max) else {
+        let body = try request.decode(TransferBody.self)
+        guard let id = try body.node.checked("node", 1...Int.max) else {
             throw .member("node", "the ID of a voter of the range")
         }
         let node = NodeID(UInt64(id))
+        request.audit.describe("to node \(id)")
         let range = try await range(of: request)
         let outcome = try await request.client.change(range.id, .transfer(to: node))
         if let problem = Problem(outcome, of: range) { throw problem }
         await request.client.waitForRanges {
             $0.contains { $0.id == range.id && $0.leader == node }
         }
-        return .json(["range": range.id.json, "leader": node.json])
+        return .json(TransferResult(range: RangeNotation.text(of: range.id), leader: node.rawValue))
     }
 
-    private static func key(in document: JSONValue) throws(Problem) -> [UInt8]? {
-        guard let text = try document.text("key") else { return nil }
+    private static func key(_ text: String?) throws(Problem) -> [UInt8]? {
+        guard let text else { return nil }
         guard text.utf8.count <= 2 * RangeLimits.keyBytesMax, let key = RangeNotation.key(text)
         else {
             throw .member(
@@ -86,32 +107,32 @@ extension Problem {
         "the store system always has one range; only dist, inbox and retain can be split")
 }
 
-extension AdminRange {
-    var json: JSONValue {
-        var members = [
-            JSONMember("id", id.json), JSONMember("name", .text(name)),
-            JSONMember("store", .text("\(id.store)")),
-            JSONMember("startKey", .text(RangeNotation.text(of: bounds.start))),
-        ]
-        if let end = bounds.end {
-            members.append(JSONMember("endKey", .text(RangeNotation.text(of: end))))
-        }
-        members += [
-            JSONMember("boundaryVersion", .integer(Int(clamping: boundaryVersion))),
-            JSONMember("voters", .list(voters.map(\.json))),
-            JSONMember("learners", .list(learners.map(\.json))),
-            JSONMember("livingVoters", .integer(liveVoters)),
-            JSONMember("hasMajority", .flag(hasMajority)),
-            JSONMember("toleratedFailures", .integer(toleratedFailures)),
-        ]
-        if let leader { members.append(JSONMember("leader", leader.json)) }
-        if let homeLoop { members.append(JSONMember("homeLoop", homeLoop.json)) }
-        if let usage {
-            members += [
-                JSONMember("bytes", .integer(usage.bytes)),
-                JSONMember("keys", .integer(usage.keys)), JSONMember("load", .integer(usage.load)),
-            ]
-        }
-        return .object(members)
+private struct RangeSummary: Encodable {
+    let id, name, store, startKey: String
+    let endKey: String?
+    let boundaryVersion: UInt64
+    let voters, learners: [UInt64]
+    let livingVoters, toleratedFailures: Int
+    let hasMajority: Bool
+    let leader: UInt64?
+    let homeLoop, bytes, keys, load: Int?
+
+    init(_ range: AdminRange) {
+        id = RangeNotation.text(of: range.id)
+        name = range.name
+        store = "\(range.id.store)"
+        startKey = RangeNotation.text(of: range.bounds.start)
+        endKey = range.bounds.end.map { RangeNotation.text(of: $0) }
+        boundaryVersion = range.boundaryVersion
+        voters = range.voters.map(\.rawValue)
+        learners = range.learners.map(\.rawValue)
+        livingVoters = range.liveVoters
+        toleratedFailures = range.toleratedFailures
+        hasMajority = range.hasMajority
+        leader = range.leader?.rawValue
+        homeLoop = range.homeLoop.map { Int($0.rawValue) }
+        bytes = range.usage?.bytes
+        keys = range.usage?.keys
+        load = range.usage?.load
     }
 }

@@ -8,6 +8,16 @@ enum RecoveryEndpoint {
         Route("POST", "/api/v1/cluster/recover", role: .admin, scope: .cluster, recover)
     ]
 
+    private struct Body: Decodable {
+        let lostNodes: [Int]?
+        let acceptDataLoss: Bool?
+    }
+
+    private struct Outcome: Encodable {
+        let warning: String
+        let ranges, lostEntirely: [String]
+    }
+
     private static let warning =
         "The listed ranges continue from their most up-to-date surviving replica. Data that only "
         + "the lost nodes had is lost, even if it was acknowledged, and messages may be "
@@ -17,10 +27,12 @@ enum RecoveryEndpoint {
 
     static func recover(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        let document = try request.object(["lostNodes", "acceptDataLoss"])
+        let body = try request.decode(Body.self)
         let recovery = RecoveryRequest(
-            lost: try lostNodes(document),
-            acceptsDataLoss: try document.flag("acceptDataLoss") ?? false)
+            lost: try lostNodes(body.lostNodes ?? []), acceptsDataLoss: body.acceptDataLoss ?? false
+        )
+        request.audit.describe(
+            (recovery.acceptsDataLoss ? "" : "dry run, ") + "lost nodes \(body.lostNodes ?? [])")
         guard
             case .recovery(let response) = try await request.client.queryOrThrow(.recover(recovery))
         else {
@@ -33,11 +45,9 @@ enum RecoveryEndpoint {
                 + "\(consequence(ofLosing: $0))."
         }
         return .json(
-            [
-                "warning": .text(([warning] + losses).joined(separator: " ")),
-                "ranges": .list(response.ranges.map { .text($0.name) }),
-                "lostEntirely": .list(response.lostSpans.map { .text($0.name) }),
-            ],
+            Outcome(
+                warning: ([warning] + losses).joined(separator: " "),
+                ranges: response.ranges.map(\.name), lostEntirely: response.lostSpans.map(\.name)),
             status: recovery.acceptsDataLoss ? .accepted : .ok)
     }
 
@@ -52,10 +62,8 @@ enum RecoveryEndpoint {
         }
     }
 
-    private static func lostNodes(_ document: JSONValue) throws(Problem) -> Set<NodeID> {
-        let items = document["lostNodes"]?.list ?? []
-        let ids = items.compactMap(\.integer).filter { $0 > 0 }
-        guard ids.count == items.count, (1...RangeLimits.replicasMax).contains(ids.count) else {
+    private static func lostNodes(_ ids: [Int]) throws(Problem) -> Set<NodeID> {
+        guard ids.allSatisfy({ $0 > 0 }), (1...RangeLimits.replicasMax).contains(ids.count) else {
             throw .member("lostNodes", "a list of 1 to \(RangeLimits.replicasMax) node IDs")
         }
         return Set(ids.map { NodeID(UInt64($0)) })

@@ -9,13 +9,13 @@ enum ReplicaEndpoint {
         Route("PUT", "/api/v1/cluster/replicas/{store}", role: .admin, scope: .cluster, setVoters),
     ]
 
+    private struct Body: Decodable {
+        let voters: Int?
+    }
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        let counts = try await counts(request.client)
-        return .json([
-            "stores": .list(counts.stores.map(\.json)),
-            "availableNodes": .integer(counts.availableNodes),
-        ])
+        return .json(ReplicaCounts(try await counts(request.client)))
     }
 
     /// Commits the new number. The leaders then add or remove voters in the background.
@@ -24,10 +24,11 @@ enum ReplicaEndpoint {
         guard let store = RangeNotation.store(named: request.parameters[0]) else {
             throw .notFound("store '\(request.parameters[0])'")
         }
-        let document = try request.object(["voters"])
-        guard let voters = try document.integer("voters", ClusterSettings.voterCounts) else {
+        let body = try request.decode(Body.self)
+        guard let voters = try body.voters.checked("voters", ClusterSettings.voterCounts) else {
             throw .member("voters", "the desired number of voters")
         }
+        request.audit.describe("\(voters) voters")
         guard voters % 2 == 1 else {
             throw Problem(
                 .unprocessableContent, "votersEven",
@@ -53,11 +54,21 @@ enum ReplicaEndpoint {
     }
 }
 
-extension AdminReplicaCounts.Store {
-    fileprivate var json: JSONValue {
-        [
-            "store": .text("\(kind)"), "voters": .integer(voters), "ranges": .integer(ranges),
-            "rangesComplete": .integer(rangesComplete),
-        ]
+private struct ReplicaCounts: Encodable {
+    struct Store: Encodable {
+        let store: String
+        let voters, ranges, rangesComplete: Int
+    }
+
+    let stores: [Store]
+    let availableNodes: Int
+
+    init(_ counts: AdminReplicaCounts) {
+        stores = counts.stores.map {
+            Store(
+                store: "\($0.kind)", voters: $0.voters, ranges: $0.ranges,
+                rangesComplete: $0.rangesComplete)
+        }
+        availableNodes = counts.availableNodes
     }
 }

@@ -29,14 +29,8 @@ enum RetainedEndpoint {
             if page.cursor.isEmpty || items.count >= limit { break }
         }
         return .json(
-            .page(
-                items.map { item in
-                    .object(
-                        [
-                            JSONMember("topic", .text(item.topic.text)),
-                            JSONMember("byteCount", .integer(Int(item.byteCount))),
-                        ] + .time("expiresAt", item.expiresAt))
-                },
+            Page(
+                items.map(RetainedSummary.init),
                 cursor: list.cursor.isEmpty ? nil : PageCursor(inner: list.cursor)))
     }
 
@@ -53,19 +47,7 @@ enum RetainedEndpoint {
         guard case .message(let message, let expiresAt) = response else {
             throw Problem(.unavailable)
         }
-        var members = [
-            JSONMember("topic", .text(message.topic.text)),
-            JSONMember("qos", .integer(Int(message.qos.rawValue))),
-            JSONMember("publisher", .text(message.publisher.text)),
-        ]
-        members += .time("publishedAt", message.publishedAt) + .time("expiresAt", expiresAt)
-        members += message.properties.members
-        if let text = String(validating: message.payload, as: UTF8.self) {
-            members.append(JSONMember("payload", .text(text)))
-        } else {
-            members.append(JSONMember("payloadBase64", .text(message.payload.base64)))
-        }
-        return .json(.object(members))
+        return .json(RetainedDetail(message, expiresAt: expiresAt))
     }
 
     static func clear(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -73,6 +55,48 @@ enum RetainedEndpoint {
         _ = try await request.client.queryOrThrow(
             .retainedClear(try request.tenant(), topic: try topic(request)))
         return .nothing
+    }
+}
+
+private struct RetainedSummary: Encodable {
+    let topic: String
+    let byteCount: Int
+    let expiresAt: UInt64?
+
+    init(_ item: AdminRetainedPage.Item) {
+        topic = item.topic.text
+        byteCount = Int(item.byteCount)
+        expiresAt = item.expiresAt == 0 ? nil : item.expiresAt
+    }
+}
+
+private struct RetainedDetail: Encodable {
+    let topic, publisher: String
+    let qos: UInt8
+    let publishedAt, expiresAt: UInt64?
+    let payloadFormatIndicator: UInt8?
+    let contentType, responseTopic, correlationDataBase64: String?
+    let userProperties: [UserPropertyBody]?
+    /// Exactly one is set: `payload` if the payload is UTF-8.
+    let payload, payloadBase64: String?
+
+    init(_ message: AdminMessage, expiresAt: UInt64) {
+        topic = message.topic.text
+        publisher = message.publisher.text
+        qos = message.qos.rawValue
+        publishedAt = message.publishedAt == 0 ? nil : message.publishedAt
+        self.expiresAt = expiresAt == 0 ? nil : expiresAt
+        let properties = message.properties
+        payloadFormatIndicator = properties.payloadFormat
+        contentType = properties.contentType?.text
+        responseTopic = properties.responseTopic?.text
+        correlationDataBase64 = properties.correlationData?.base64
+        let pairs = properties.userProperties.map {
+            UserPropertyBody(name: $0.name.text, value: $0.value.text)
+        }
+        userProperties = pairs.isEmpty ? nil : pairs
+        payload = String(validating: message.payload, as: UTF8.self)
+        payloadBase64 = payload == nil ? message.payload.base64 : nil
     }
 }
 

@@ -14,14 +14,11 @@ enum SubscriptionEndpoint {
             unsubscribe),
     ]
 
-    private static let members: Set<String> = [
-        "filter", "qos", "noLocal", "retainAsPublished", "subscriptionIdentifier",
-    ]
-
     static func subscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let name = try SessionEndpoint.name(request)
-        let wanted = try AdminSubscription(try request.object(members))
+        let wanted = try AdminSubscription(try request.decode(SubscriptionBody.self))
+        request.audit.describe("filter \(wanted.filter.text)")
         let session = try await SessionEndpoint.find(name, request.client)
         let response: AdminResponse
         if session.isStored {
@@ -38,7 +35,7 @@ enum SubscriptionEndpoint {
         var granted = wanted
         granted.options = SubscriptionOptions(
             rawValue: wanted.options.rawValue & 0xFC | qos.rawValue)
-        return .json(granted.json, status: isNew ? .created : .ok)
+        return .json(SubscriptionBody(granted), status: isNew ? .created : .ok)
     }
 
     static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -64,20 +61,32 @@ enum SubscriptionEndpoint {
     }
 }
 
+/// A subscription in a request or response.
+struct SubscriptionBody: Codable {
+    let filter: String
+    let qos, subscriptionIdentifier: Int?
+    let noLocal, retainAsPublished: Bool?
+
+    init(_ subscription: AdminSubscription) {
+        filter = subscription.filter.text
+        qos = Int(subscription.options.maximumQoS.rawValue)
+        subscriptionIdentifier =
+            subscription.subscriptionID == 0 ? nil : Int(subscription.subscriptionID)
+        noLocal = subscription.options.noLocal
+        retainAsPublished = subscription.options.retainAsPublished
+    }
+}
+
 extension AdminSubscription {
-    init(_ document: JSONValue) throws(Problem) {
-        guard let filter = try document.text("filter") else {
-            throw .badRequest("memberMissing", "'filter' is missing")
-        }
-        guard filter.utf8.count <= 0xFFFF else { throw Problem(.filterInvalid) }
-        let qos = QoS(rawValue: UInt8(try document.integer("qos", 0...2) ?? 0)) ?? .atMostOnce
+    fileprivate init(_ body: SubscriptionBody) throws(Problem) {
+        guard body.filter.utf8.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let options = SubscriptionOptions(
-            maximumQoS: qos, noLocal: try document.flag("noLocal") ?? false,
-            retainAsPublished: try document.flag("retainAsPublished") ?? false,
-            retainHandling: .send)
-        let identifier = try document.integer("subscriptionIdentifier", 1...268_435_455)
+            maximumQoS: try body.qos.checkedQoS(), noLocal: body.noLocal ?? false,
+            retainAsPublished: body.retainAsPublished ?? false, retainHandling: .send)
+        let identifier = try body.subscriptionIdentifier
+            .checked("subscriptionIdentifier", 1...268_435_455)
         self.init(
-            filter: Array(filter.utf8), options: options,
+            filter: Array(body.filter.utf8), options: options,
             subscriptionID: UInt32(identifier ?? 0))
     }
 

@@ -44,19 +44,11 @@ package struct Route: Sendable {
         return route
     }
 
-    /// Returns the values of the path parameters, or nil if the path does not match this route.
-    func parameters(of segments: [String]) -> [String]? {
-        let pattern = path.split(separator: "/")
-        guard pattern.count == segments.count else { return nil }
-        var found: [String] = []
-        for (part, segment) in zip(pattern, segments) {
-            if part.hasPrefix("{") {
-                guard !segment.isEmpty else { return nil }
-                found.append(segment)
-            } else if part != segment {
-                return nil
-            }
-        }
-        return found
+    /// True for the routes that publish messages, which programs may call at a high rate.
+    var isPublish: Bool { path.hasPrefix("/api/v1/publish") || path == "/pub" }
+
+    /// The segments of the path template, with nil for each parameter.
+    var pattern: [String?] {
+        path.split(separator: "/").map { $0.hasPrefix("{") ? nil : String($0) }
     }
 }

@@ -10,6 +10,7 @@ package enum RouteTable {
         HealthEndpoint.routes,
         MetricsEndpoint.routes,
         OpenAPIEndpoint.routes,
+        NodeEndpoint.routes,
         PublishEndpoint.routes,
         RetainedEndpoint.routes,
         [
@@ -38,23 +39,5 @@ package enum RouteTable {
     /// The routes that a listener serves.
     static func routes(for options: AdminOptions) -> [Route] {
         routes
-    }
-
-    /// The result of matching a method and a path.
-    enum Match {
-        case route(Route, parameters: [String])
-        /// The path exists, but supports only these other methods.
-        case otherMethods([String])
-        case nothing
-    }
-
-    static func match(_ method: String, _ segments: [String], _ options: AdminOptions) -> Match {
-        var methods: [String] = []
-        for route in routes(for: options) {
-            guard let parameters = route.parameters(of: segments) else { continue }
-            if route.method == method { return .route(route, parameters: parameters) }
-            methods.append(route.method)
-        }
-        return methods.isEmpty ? .nothing : .otherMethods(methods)
     }
 }

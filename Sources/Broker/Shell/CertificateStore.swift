@@ -23,7 +23,7 @@ package final class CertificateStore {
 
     /// Loads the files of every TLS listener.
     package init(_ listeners: [ListenerConfiguration]) throws(TLSError) {
-        for listener in listeners where listener.kind.usesTLS {
+        for listener in listeners where listener.usesTLS {
             let ticketKeys = TLSTicketKeys()
             let context = try TLSContext.server(
                 TLSServerOptions(listener), ticketKeys: ticketKeys)
@@ -38,7 +38,7 @@ package final class CertificateStore {
 
     package var isEmpty: Bool { entries.isEmpty }
 
-    func context(of listener: String) -> TLSContextStore? {
+    package func context(of listener: String) -> TLSContextStore? {
         entries.first { $0.listener.name == listener }?.contexts
     }
 
@@ -71,7 +71,7 @@ package final class CertificateStore {
         var changed = entries
         for index in changed.indices {
             if let said = listeners.first(where: {
-                $0.name == changed[index].listener.name && $0.kind.usesTLS
+                $0.name == changed[index].listener.name && $0.usesTLS
             }) {
                 changed[index].listener.certificates = said.certificates
                 changed[index].listener.keys = said.keys

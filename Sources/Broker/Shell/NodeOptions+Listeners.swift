@@ -125,14 +125,14 @@ extension PollerKind {
 }
 
 extension TLSServerOptions {
-    /// The TLS options of a listener of kind `tls` or `wss`.
+    /// The TLS options of a listener that uses TLS.
     init(_ listener: ListenerConfiguration) throws(TLSError) {
         let password = try Self.password(in: listener.keyPasswordFile)
         self.init(
             certificates: zip(listener.certificates, listener.keys).map {
                 TLSCertificateFiles(chain: $0, key: $1, keyPassword: password)
             },
-            protocols: listener.kind.isWebSocket ? ["http/1.1"] : ["mqtt"])
+            protocols: listener.kind == .tls ? ["mqtt"] : ["http/1.1"])
         minimumVersion =
             switch listener.minimumTLS {
             case .tls12: .v1_2

@@ -135,10 +135,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         worker = options.makeWorker(
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
             storePort: storePort)
-        let logs = options.sinks.compactMap { $0 as? LogEventSink }
-        if logs.count == options.sinks.count {
-            worker.events.foldRepeats(keepsRoutine: logs.contains { $0.level <= .info })
-        }
+        followSinks()
         // Wait until all workers are loaded, because once the node's epoch has begun, other nodes
         // rely on each of them.
         options.loaded?.pass()
@@ -319,7 +316,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerIndex) {
         beginTurn()
         if sender == .outside {
-            if bytes.isEmpty { followSeeds() }
+            if bytes.isEmpty {
+                followSeeds()
+                followSinks()
+            }
             worker.receiveOutside(bytes)
         } else {
             let address = WorkerAddress(node: options.node, worker: sender)

@@ -12,6 +12,7 @@ final class AdminRig {
     let node: Node
     let server: AdminServer
     let state: AdminState
+    let process = FakeProcess()
     let httpPort: UInt16
     let mqttPort: UInt16
 
@@ -32,7 +33,7 @@ final class AdminRig {
         node = try Node(options)
         state = AdminState(
             version: "test", startedAtMilliseconds: 1_700_000_000_000, keys: keys,
-            bodyBytesMax: bodyBytesMax)
+            bodyBytesMax: bodyBytesMax, process: process.control)
         var admin = AdminOptions(address: .ip(.v4Loopback, port: 0))
         admin.requestTime = Patience.span
         admin.idleTime = Patience.span

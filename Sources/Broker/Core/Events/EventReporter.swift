@@ -89,6 +89,8 @@ package struct EventReporter: ~Copyable {
 
     // MARK: Handing records to the sinks
 
+    mutating func listen(for wanted: EventMask) { queue.listen(for: wanted) }
+
     /// See `EventQueue.foldRepeats`.
     mutating func foldRepeats(keepsRoutine: Bool) { queue.foldRepeats(keepsRoutine: keepsRoutine) }
 

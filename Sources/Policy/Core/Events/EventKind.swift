@@ -120,4 +120,5 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case tenantDerived
     case clusterConfigurationDiffers
     case balancerDecision
+    case audit
 }

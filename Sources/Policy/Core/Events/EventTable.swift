@@ -149,6 +149,7 @@ package enum EventTable {
         row(.tenantDerived, "TENANT_DERIVED", .session, .notice),
         row(.clusterConfigurationDiffers, "CLUSTER_CONFIGURATION_DIFFERS", .node, .warning),
         row(.balancerDecision, "BALANCER_DECISION", .node, .notice),
+        row(.audit, "AUDIT", .node, .notice),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -71,6 +71,10 @@ package struct LogFolder: Sendable {
         if record.event.kind == .rangeRecovered { return Self.line(record) }
         // The balancer limits its own rate, and each decision has different numbers.
         if record.event.kind == .balancerDecision { return Self.line(record) }
+        // A summary would lose who changed what.
+        if case .node(.audit(let audit)) = record.event, !audit.isFoldable {
+            return Self.line(record)
+        }
         let key = Self.key(of: record)
         if record.isOfSeveralClients { return addToTenant(record, key, now) }
         if let flood = floods[key], flood.linesWritten >= Self.linesInFull {

@@ -2,6 +2,7 @@
 public enum NodeEvent: Equatable, Sendable {
     case staleServed(topic: String)
     case settingsChanged(settings: [String])
+    case audit(AuditEvent)
     case reloaded(subject: String)
     case reloadFailed(subject: String, reason: String)
     case certificateExpiring(path: String, days: Int)
@@ -23,6 +24,7 @@ public enum NodeEvent: Equatable, Sendable {
             (.staleServed, [("topic", .text(topic))])
         case .settingsChanged(let settings):
             (.settingsChanged, [("settings", .list(settings))])
+        case .audit(let audit): audit.described
         case .reloaded(let subject):
             (.reloaded, [("subject", .text(subject))])
         case .reloadFailed(let subject, let reason):

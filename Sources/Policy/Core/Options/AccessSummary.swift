@@ -72,7 +72,7 @@ package enum AccessSummary {
     }
 
     private static func unusedTLS(_ listener: ListenerConfiguration) -> String? {
-        guard !listener.kind.usesTLS,
+        guard !listener.usesTLS,
             listener.clientCertificate != .none || !listener.authorities.isEmpty
                 || !listener.revocationLists.isEmpty
         else { return nil }

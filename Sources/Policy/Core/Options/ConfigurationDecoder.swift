@@ -356,7 +356,7 @@ extension ConfigurationDecoder {
     private mutating func check(_ listener: ListenerConfiguration) {
         let path = "listeners.\(listener.name)"
         let mark = origin(path)
-        if listener.kind.usesTLS {
+        if listener.usesTLS {
             if listener.certificates.isEmpty {
                 fail(mark, "\(path).certificates: is required for TLS")
             }

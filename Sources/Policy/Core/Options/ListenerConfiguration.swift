@@ -82,6 +82,11 @@ package struct ListenerConfiguration: Equatable, Sendable {
         endpoint = .address(address ?? .ip(.v4Loopback, port: kind.standardPort))
     }
 
+    /// True if clients connect with TLS. An HTTP listener uses TLS if it has a certificate or key.
+    package var usesTLS: Bool {
+        kind.usesTLS || kind == .http && !(certificates.isEmpty && keys.isEmpty)
+    }
+
     /// The address to bind. A name counts as a wildcard until `NodeLocator` has resolved it.
     package var address: ListenAddress {
         get { endpoint.literal ?? .ip(IPAddress(high: 0, low: 0), port: endpoint.port ?? 0) }

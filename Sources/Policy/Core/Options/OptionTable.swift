@@ -203,7 +203,7 @@ package enum OptionTable {
         .choice("log.level", \.log.level, .reload, "The lowest severity that is logged."),
         .choice("log.format", \.log.format, .restart, "The format of log lines."),
         .choice(
-            "log.events", \.log.events, .restart, "The lowest severity of events that are logged."),
+            "log.events", \.log.events, .reload, "The lowest severity of events that are logged."),
         .duration(
             "shutdown.drainTimeout", \.shutdown.drainTimeout, .zero...(.seconds(3_600)), .reload,
             "How long a stopping node waits for its clients to disconnect."),

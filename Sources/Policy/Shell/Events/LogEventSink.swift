@@ -2,9 +2,7 @@ import Base
 
 /// Writes events as log lines; `LogFolder` bounds their rate. Called from any thread.
 package final class LogEventSink: EventSink {
-    package let wanted: EventMask
-    /// The lowest level that is written.
-    package let level: EventLevel
+    private let threshold: Guarded<(level: EventLevel, wanted: EventMask)>
     private let write: @Sendable (EventLevel, String) -> Void
     private let clock: @Sendable () -> Instant
     private let folder = Guarded(LogFolder())
@@ -14,14 +12,24 @@ package final class LogEventSink: EventSink {
         atLeast level: EventLevel, clock: @escaping @Sendable () -> Instant,
         write: @escaping @Sendable (EventLevel, String) -> Void
     ) {
-        wanted = EventMask(atLeast: level)
-        self.level = level
+        threshold = Guarded((level, EventMask(atLeast: level)))
         self.clock = clock
         self.write = write
     }
 
+    package var wanted: EventMask { threshold.withLock { $0.wanted } }
+
+    /// The lowest level that is written.
+    package var level: EventLevel { threshold.withLock { $0.level } }
+
+    /// Changes the level. A loop builds the records of the new level once it has been woken.
+    package func set(_ level: EventLevel) {
+        threshold.withLock { $0 = (level, EventMask(atLeast: level)) }
+    }
+
     package func receive(_ records: [EventRecord]) {
         let now = clock()
+        let level = level
         for record in records where record.level >= level {
             guard let line = folder.withLock({ $0.receive(record, now: now) }) else { continue }
             write(line.level, line.text)

@@ -1,5 +1,6 @@
 import Base
 import HTTPTypes
+import NIOCore
 
 /// The properties of a connection that are known before its requests are decoded.
 struct ConnectionOrigin: Sendable {
@@ -8,6 +9,18 @@ struct ConnectionOrigin: Sendable {
     var hasProxyHeader = false
     /// True if the connection's first request uses HTTP/1.0.
     var isHTTP10 = false
+}
+
+extension ConnectionOrigin {
+    /// Reads the origin from the handlers of `ClientChannel`. Fails if the connection has closed.
+    init(of channel: any Channel) async throws {
+        self = try await channel.eventLoop.submit {
+            let pipeline = channel.pipeline.syncOperations
+            var origin = try pipeline.handler(type: ProxyHeaderHandler.self).origin
+            origin.isHTTP10 = try pipeline.handler(type: RequestLineHandler.self).isHTTP10
+            return origin
+        }.get()
+    }
 }
 
 /// The client that sent a request, and whether a proxy forwarded it.

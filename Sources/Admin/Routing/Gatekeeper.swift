@@ -1,0 +1,95 @@
+import Base
+import HTTPTypes
+import HummingbirdCore
+import Policy
+
+/// Identifies the caller of each request to one listener. Thread-safe.
+///
+/// Whether a request needs a key depends only on this node's configuration, never on the stored
+/// keys. Creating a stored key therefore cannot lock the operator out, deleting one cannot open the
+/// API, and the decision needs no quorum.
+struct Gatekeeper: Sendable {
+    private let isLocalListener: Bool
+    private let state: AdminState
+    private let store: ConfigurationStore
+    private let refusals: RefusalLog
+
+    init(_ options: AdminOptions, state: AdminState, store: ConfigurationStore) {
+        isLocalListener = options.address.isLocal
+        self.state = state
+        self.store = store
+        refusals = RefusalLog(options.logRefusal)
+    }
+
+    func caller(of request: Request, _ route: Route, from origin: RequestOrigin) throws(Problem)
+        -> Caller
+    {
+        let fileKeys = state.keyTable
+        // Without a key file, this host is served without a key, under its loopback names only.
+        let servesHost = fileKeys.isEmpty && isLocalListener
+        let key = route.isOpen ? nil : Self.key(in: request.headers)
+        if let key, let caller = try owner(of: key, fileKeys) { return caller }
+        if servesHost, !origin.isFromTrustedProxy { try checkHost(request) }
+        if route.isOpen { return .anonymous }
+        // A deleted key must not turn into a local administrator. An unknown key is ignored only if
+        // no key has ever been stored.
+        let ignoresKey = key == nil || store.snapshot.revision(of: .apiKey) == 0
+        if servesHost, !origin.isProxied, ignoresKey { return .local }
+        refusals.note(route, origin)
+        let detail =
+            servesHost && ignoresKey
+            ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
+            : "a valid API key is required; send Authorization: Bearer KEY"
+        var problem = Problem(.unauthorized, "keyInvalid", "\(detail) (client: \(origin.text))")
+        problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
+        throw problem.endingConnection
+    }
+
+    private static func key(in headers: HTTPFields) -> String? {
+        let parts = headers[.authorization]?.split(separator: " ", maxSplits: 1) ?? []
+        if parts.count == 2, parts[0].lowercased() == "bearer" { return String(parts[1]) }
+        return headers[.apiKey]
+    }
+
+    /// Looks in the key file first, whose keys also work while the cluster has no quorum.
+    private func owner(of key: String, _ fileKeys: APIKeyTable) throws(Problem) -> Caller? {
+        if let entry = fileKeys.entry(of: key) {
+            return Caller(name: entry.name, source: .file, role: entry.role, tenant: entry.tenant)
+        }
+        guard store.isCurrent else {
+            throw Problem(
+                .serviceUnavailable, "starting",
+                "the key is not in admin.apiKeyFile, and the node has not yet received the stored "
+                    + "keys from its cluster; retry later, or "
+                    + (fileKeys.isEmpty ? "send no key from the node's host" : "use a file key")
+            ).retryAfterOneSecond.endingConnection
+        }
+        return store.snapshot.apiKey(withSecret: key).map {
+            Caller(name: $0.name, source: .store, role: $0.role, tenant: $0.tenant)
+        }
+    }
+
+    /// Protects a listener without API keys from web pages in a local browser. A page could reach
+    /// the port under its own host name that resolves to loopback (DNS rebinding), or send a
+    /// cross-site request whose response it does not need.
+    private func checkHost(_ request: Request) throws(Problem) {
+        if request.method != .get, request.method != .head, request.headers[.origin] != nil {
+            throw Problem(
+                .forbidden, "originForbidden",
+                "without API keys, requests from web pages are limited to GET and HEAD"
+            ).endingConnection
+        }
+        guard let authority = request.head.authority else { return }
+        var host = authority[...]
+        if let colon = host.lastIndex(of: ":"), !host.hasSuffix("]") { host = host[..<colon] }
+        if ["localhost", "[::1]"].contains(host) || IPAddress(host)?.isLoopback == true { return }
+        throw Problem(
+            .misdirectedRequest, "hostUnknown",
+            "without API keys only localhost and loopback addresses are served"
+        ).endingConnection
+    }
+}
+
+extension HTTPField.Name {
+    fileprivate static let apiKey = HTTPField.Name("X-API-Key") ?? .authorization
+}

@@ -1,0 +1,101 @@
+import Base
+import HTTPTypes
+import Hummingbird
+import NIOCore
+import Policy
+
+/// Runs one route: checks the caller, reads the body within its limits, calls the handler, and
+/// reports the audit event.
+struct RouteResponder: HTTPResponder {
+    let route: Route
+    let gatekeeper: Gatekeeper
+    let state: AdminState
+
+    func respond(to request: Request, context: AdminContext) async throws -> Response {
+        let source = context.source
+        let caller = try gatekeeper.caller(of: request, route, from: source.origin)
+        let audit = AuditNote()
+        var response: APIResponse
+        var code = ""
+        do throws(Problem) {
+            response = try await perform(request, source, caller, audit)
+        } catch {
+            response = error.response
+            code = error.code
+        }
+        if route.method != "GET" {
+            var event = AuditEvent(
+                method: route.method, target: request.head.path ?? "", status: response.status.code)
+            event.key = caller.name
+            event.keySource = caller.source.rawValue
+            event.keyTenant = caller.tenant?.text ?? ""
+            event.role = caller.role.rawValue
+            event.peer = source.origin.text
+            event.code = code
+            event.detail = audit.detail
+            // A refused request has changed nothing.
+            event.isFoldable = route.isPublish || response.status.kind == .clientError
+            state.process.audit(event, audit.tenant)
+        }
+        return Response(response)
+    }
+
+    private func perform(
+        _ request: Request, _ source: AdminContext.Source, _ caller: Caller, _ audit: AuditNote
+    ) async throws(Problem) -> APIResponse {
+        let parameters = zip(route.pattern, source.target.segments).filter { $0.0 == nil }.map(\.1)
+        func handle(_ body: [UInt8]) async throws(Problem) -> APIResponse {
+            try await route.handle(
+                AdminRequest(
+                    target: source.target, parameters: parameters, body: body,
+                    headers: request.headers, caller: caller, client: source.client, admin: state,
+                    audit: audit))
+        }
+        if route.isOpen { return try await handle([]) }
+        do throws(Problem) {
+            try caller.require(route)
+        } catch {
+            // The body stays unread.
+            throw error.endingConnection
+        }
+        guard state.begin() else { throw Problem.busy.endingConnection }
+        defer { state.end() }
+        var isLarge = false
+        defer { if isLarge { state.endLargeBody() } }
+        return try await handle(try await body(of: request, isLarge: &isLarge))
+    }
+
+    /// Reads the body. Sets `isLarge` once the request counts towards `AdminLimits.largeBodiesMax`.
+    private func body(of request: Request, isLarge: inout Bool) async throws(Problem) -> [UInt8] {
+        let bodyBytesMax = state.bodyBytesMax
+        let tooLarge = Problem(
+            .contentTooLarge, "bodyTooLarge",
+            "the request body exceeds \(bodyBytesMax) bytes (admin.bodyBytesMax)"
+        ).endingConnection
+        guard request.announcedByteCount <= bodyBytesMax else { throw tooLarge }
+        var bytes: [UInt8] = []
+        do {
+            for try await part in request.body {
+                let byteCount = bytes.count + part.readableBytes
+                guard byteCount <= bodyBytesMax else { throw tooLarge }
+                if !isLarge, byteCount > AdminLimits.largeBodyBytes {
+                    guard state.beginLargeBody() else { throw Problem.busy.endingConnection }
+                    isLarge = true
+                }
+                bytes += part.readableBytesView
+            }
+            return bytes
+        } catch let problem as Problem {
+            throw problem
+        } catch {
+            throw Problem.badRequest(
+                "bodyIncomplete", "the request body was not received completely"
+            ).endingConnection
+        }
+    }
+}
+
+extension Request {
+    /// The size of the body according to `Content-Length`, or 0.
+    var announcedByteCount: Int { headers[.contentLength].flatMap { Int($0) } ?? 0 }
+}

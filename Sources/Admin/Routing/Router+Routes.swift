@@ -1,0 +1,54 @@
+import HTTPTypes
+import Hummingbird
+
+extension Router where Context == AdminContext {
+    /// Creates a router that serves `routes`, and responds with 405 to other methods on their paths.
+    ///
+    /// Hummingbird picks the path before it looks at the method, and prefers a literal segment to a
+    /// parameter. `POST /sessions/expire` would thus hide the session named `expire` from
+    /// `GET /sessions/{clientID}`. So each path gets every route that can match it.
+    convenience init(_ routes: [Route], gatekeeper: Gatekeeper, state: AdminState) {
+        self.init(context: AdminContext.self)
+        let patterns = routes.map(\.pattern)
+        let paths = Set(patterns.flatMap { path in path.indices.map { Array(path[...$0]) } })
+        for path in paths {
+            let matching = zip(routes, patterns).filter { _, pattern in
+                pattern.count == path.count
+                    && zip(pattern, path).allSatisfy { $0 == nil || $0 == $1 }
+            }
+            guard !matching.isEmpty else { continue }
+            let template = RouterPath(
+                path.enumerated().map { $1 ?? "{segment\($0)}" }.joined(separator: "/"))
+            let refusal = Problem.methodNotAllowed(matching.map(\.0.method))
+            for method in HTTPRequest.Method.routed {
+                let name = method == .head ? "GET" : method.rawValue
+                let candidates = matching.filter { $0.0.method == name }
+                guard let best = candidates.first(where: { $0.1 == path }) ?? candidates.first
+                else {
+                    on(template, method: method) { _, _ -> Response in throw refusal }
+                    continue
+                }
+                on(
+                    template, method: method,
+                    responder: RouteResponder(route: best.0, gatekeeper: gatekeeper, state: state))
+            }
+        }
+    }
+}
+
+extension HTTPRequest.Method {
+    fileprivate static let routed =
+        [.get, .head, .post, .put, .patch, .delete, .options, .trace]
+        + [Self("QUERY")].compactMap { $0 }
+}
+
+extension Problem {
+    fileprivate static func methodNotAllowed(_ methods: [String]) -> Problem {
+        var problem = Problem(
+            .methodNotAllowed, "methodNotAllowed",
+            "the method is not allowed for this path; see the Allow header")
+        let unique = methods.enumerated().filter { methods.firstIndex(of: $1) == $0 }.map(\.element)
+        problem.headers.append((name: .allow, value: unique.joined(separator: ", ")))
+        return problem.endingConnection
+    }
+}
