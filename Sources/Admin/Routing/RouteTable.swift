@@ -38,6 +38,6 @@ package enum RouteTable {
 
     /// The routes that a listener serves.
     static func routes(for options: AdminOptions) -> [Route] {
-        routes
+        routes + (options.servesBifroMQ ? BifroMQAPI.routes : BifroMQAPI.disabledRoutes)
     }
 }

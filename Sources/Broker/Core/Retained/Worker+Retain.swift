@@ -164,7 +164,11 @@ extension Worker {
             if code.isDone {
                 if code != .overtaken { reportRetained(task, code) }
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
-                routeRecord(task.record, task.tenant, task.origin)
+                if RetainOnlyPublisher.hasSent(task) {
+                    finish(task.origin, .noMatchingSubscribers)
+                } else {
+                    routeRecord(task.record, task.tenant, task.origin)
+                }
                 advanceRetained(task)
             } else {
                 if let resource = task.exhausted { reportExhausted(resource, task) }
