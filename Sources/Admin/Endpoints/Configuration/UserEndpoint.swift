@@ -197,7 +197,11 @@ enum UserEndpoint {
     private static func warnings(_ users: [StoredUser], _ request: AdminRequest) -> [String]? {
         let store = request.configurationStore
         var warnings: [String] = []
-        //ADMITS
+        if !store.admitsUsers {
+            warnings.append(
+                "stored users cannot log in at this node; add 'store' to authentication.order on "
+                    + "every node and reload")
+        }
         for tenant in Set(users.map(\.tenant)).sorted() where !store.tenants.admits(tenant) {
             warnings.append(
                 "tenant '\(tenant)' does not exist and tenancy.unknown is refuse; create it with "
