@@ -55,8 +55,6 @@ package final class OutboundHTTP: Sendable {
         }
     }
 
-    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-
     private let client: HTTPClient
     private let requestsMax: Int
     private let inFlight = Atomic(0)
@@ -77,7 +75,7 @@ package final class OutboundHTTP: Sendable {
             tls.trustRoots = .file(authorities)
             configuration.tlsConfiguration = tls
         }
-        client = HTTPClient(eventLoopGroup: Self.group, configuration: configuration)
+        client = HTTPClient(eventLoopGroup: BackgroundTasks.group, configuration: configuration)
         self.requestsMax = requestsMax
     }
 

@@ -1,0 +1,100 @@
+import Base
+import Foundation
+import Policy
+
+/// The method `http`: a callback decides whether a client may log in. If the callback fails, the
+/// client is refused; no later method is tried.
+struct CallbackAuthenticator: Authenticator {
+    /// The `LoginGrant.source` of its clients. They stay connected when the URL changes.
+    static let source: UInt64 = 0
+
+    private let callback: Callback
+    private let rule: TenantRule
+    private let wallTime: @Sendable () -> WallTime
+
+    init(
+        _ configuration: Configuration, _ environment: ExternalAccessLoader.Environment
+    ) throws(PolicyFileError) {
+        callback = try Callback(
+            "authentication.http", configuration.authentication.http,
+            fields: ["user", "tenant", "rules", "expiresAt"], environment)
+        rule = configuration.tenancy.rule
+        wallTime = environment.wallTime
+    }
+
+    func authenticate(
+        _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
+    ) -> AuthenticationResult? {
+        guard request.method == nil else { return .notMine }
+        let claimed = rule.principal(request.username ?? "", request)
+        return callback.ask(Self.body(request, claimed)) {
+            completion(result($0, request, claimed))
+        }.map { result($0, request, claimed) }
+    }
+
+    private func result(
+        _ outcome: Callback.Outcome, _ request: AuthenticationRequest, _ claimed: Principal
+    ) -> AuthenticationResult {
+        do throws(AuthenticationRefusal) {
+            let answer = try outcome.mapError(Self.refusal).get()
+            switch answer.result {
+            case .ignore: return .notMine
+            case .deny: throw .badUserOrPassword(answer.denial)
+            case .allow: break
+            }
+            let identity = ExternalIdentity(
+                user: answer.user ?? claimed.user, tenant: answer.tenant ?? claimed.tenant.text,
+                rules: answer.rules, expiry: answer.expiresAt)
+            return .accepted(
+                try identity.principal(
+                    source: Self.source, subject: "the callback's answer", request, rule,
+                    now: wallTime()))
+        } catch {
+            return .refused(error.naming(option: "authentication.http"))
+        }
+    }
+
+    private static func refusal(_ failure: OutboundHTTP.Failure) -> AuthenticationRefusal {
+        let text = "the authentication callback failed: \(failure)"
+        return failure == .busy ? .serverBusy(text) : .unavailable(text)
+    }
+
+    private static func body(_ request: AuthenticationRequest, _ claimed: Principal) -> [UInt8] {
+        var body = CallbackBody()
+        body.add("clientID", request.clientID)
+        body.add("username", request.username)
+        if let password = request.password {
+            if let text = String(validating: password, as: UTF8.self) {
+                body.add("password", text)
+            } else {
+                body.add("passwordBase64", Data(password).base64EncodedString())
+            }
+        }
+        body.add("tenant", claimed.tenant.text)
+        body.add("user", claimed.user)
+        body.add("address", request.peerAddress)
+        body.add("listener", request.listener)
+        body.add("protocolVersion", json: String(request.protocolVersion).utf8)
+        if let certificate = request.certificate {
+            body.add("certificate", json: json(certificate))
+        }
+        let properties = request.userProperties.map { list([$0.name, $0.value]) }
+        body.add("userProperties", json: "[\(properties.joined(separator: ","))]".utf8)
+        return body.bytes
+    }
+
+    private static func json(_ certificate: PeerCertificate) -> [UInt8] {
+        var body = CallbackBody()
+        body.add("commonName", certificate.commonName)
+        body.add("organization", certificate.organization)
+        body.add("organizationalUnit", certificate.organizationalUnit)
+        body.add("alternativeNames", json: list(certificate.alternativeNames).utf8)
+        let digits = certificate.fingerprint.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+        body.add("sha256", digits.joined())
+        return body.bytes
+    }
+
+    private static func list(_ texts: [String]) -> String {
+        "[" + texts.map(\.quotedForJSON).joined(separator: ",") + "]"
+    }
+}

@@ -1,0 +1,96 @@
+import Base
+import Policy
+
+/// Builds the JWT authenticator and the HTTP callbacks from a configuration, at startup and at
+/// every reload. Loads must not run concurrently, and never on a loop.
+package final class ExternalAccessLoader: Sendable {
+    /// What the authenticators need from the process.
+    package struct Environment: Sendable {
+        package var wallTime: @Sendable () -> WallTime
+        package var now: @Sendable () -> Instant
+        /// Logs a failure or a recovery of a server.
+        package var warn: @Sendable (String) -> Void
+
+        package init(
+            wallTime: @escaping @Sendable () -> WallTime, now: @escaping @Sendable () -> Instant,
+            warn: @escaping @Sendable (String) -> Void
+        ) {
+            self.wallTime = wallTime
+            self.now = now
+            self.warn = warn
+        }
+    }
+
+    private let environment: Environment
+    /// The key set of the last load. Its successor starts with its keys, so that a reload while
+    /// the server is down refuses nobody.
+    private let lastKeySet = Guarded<RemoteKeySet?>(nil)
+
+    package init(_ environment: Environment) { self.environment = environment }
+
+    /// Reads the files and checks the URLs that `load` would, but sends no request.
+    package static func check(_ configuration: Configuration) throws(PolicyFileError) {
+        let idle = Environment(wallTime: { .zero }, now: { Instant(nanoseconds: 0) }) { _ in }
+        _ = try ExternalAccessLoader(idle).build(configuration)
+    }
+
+    package func load(_ configuration: Configuration) -> Result<ExternalAccess, PolicyFileError> {
+        do {
+            let (access, keySet) = try build(configuration)
+            lastKeySet.withLock { $0 = keySet }
+            keySet?.startRefreshing()
+            return .success(access)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private func build(
+        _ configuration: Configuration
+    ) throws(PolicyFileError) -> (ExternalAccess, RemoteKeySet?) {
+        var access = ExternalAccess()
+        var keySet: RemoteKeySet?
+        let options = configuration.authentication
+        if options.order.contains(.jwt) {
+            _ = BackgroundTasks.group
+            let keys = try TokenKeyFiles.read(options.jwt)
+            if !options.jwt.jwksURL.isEmpty {
+                try Self.check(
+                    url: options.jwt.jwksURL, "authentication.jwt.jwksURL",
+                    authorities: options.jwt.authorities)
+                keySet = RemoteKeySet(options.jwt, after: lastKeySet.withLock { $0 }, environment)
+            }
+            access.jwt = TokenAuthenticator(configuration, keys, keySet, environment)
+            access.sources.formUnion(keys.map(\.source) + (keySet.map { [$0.source] } ?? []))
+        }
+        if options.order.contains(.http) {
+            access.http = try CallbackAuthenticator(configuration, environment)
+            access.sources.insert(CallbackAuthenticator.source)
+        }
+        if !configuration.authorisation.http.url.isEmpty {
+            access.authoriser = try CallbackAuthoriser(
+                configuration.authorisation.http, environment)
+        }
+        return (access, keySet)
+    }
+
+    /// The errors do not quote the URL, because its query may hold a secret.
+    static func check(url: String, _ option: String, authorities: String) throws(PolicyFileError) {
+        if let problem = OutboundHTTP.problem(url: url) {
+            throw PolicyFileError(path: option, problem: problem, remedy: "correct the URL")
+        }
+        if let problem = OutboundHTTP.problem(authorities: authorities) {
+            throw PolicyFileError(
+                path: authorities, problem: problem, remedy: "check the path and its contents")
+        }
+    }
+
+    /// Reads a file that holds one secret. A final line break is not part of it.
+    static func secret(in path: String) throws(PolicyFileError) -> [UInt8] {
+        var secret = try PolicyFiles.bytes(path)
+        if secret.last == 0x0A {
+            secret.removeLast(secret.suffix(2) == [0x0D, 0x0A] ? 2 : 1)
+        }
+        return secret
+    }
+}

@@ -1,0 +1,42 @@
+import Base
+import Policy
+
+/// The identity that a token or an authentication callback states, before it is validated.
+struct ExternalIdentity: Sendable {
+    var user: String
+    var tenant: String?
+    var rules: [String]?
+    /// Seconds since 1970.
+    var expiry: Double?
+
+    /// `subject` names the token or response in errors.
+    func principal(
+        source: UInt64, subject: String, _ request: AuthenticationRequest, _ rule: TenantRule,
+        now: WallTime
+    ) throws(AuthenticationRefusal) -> Principal {
+        let end = expiry.map { WallTime(milliseconds: UInt64(min(max($0, 0), 1e15) * 1_000)) }
+        if let end, end <= now {
+            let seconds = (now.milliseconds - end.milliseconds) / 1_000
+            throw .badUserOrPassword("\(subject) expired \(seconds) s ago")
+        }
+        guard !user.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) else {
+            throw .notAuthorized("the user name in \(subject) has control characters")
+        }
+        let name = tenant.flatMap { TenantName($0) }
+        guard tenant == nil || name != nil else {
+            throw .notAuthorized(
+                "the tenant in \(subject) is not 1 to 64 letters, digits, '-', '_' and '.'")
+        }
+        let grant: LoginGrant
+        do {
+            grant = try LoginGrant(
+                source: source, expiry: end, rules: rules, origin: "the rules in \(subject)")
+        } catch {
+            throw .notAuthorized(error.description)
+        }
+        guard let principal = grant.principal(user: user, tenant: name, request, rule) else {
+            throw .notAuthorized("\(subject) and the client certificate name different tenants")
+        }
+        return principal
+    }
+}
