@@ -73,6 +73,11 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: callback-latency
+callback-latency: deps ## compare established clients' latency with a hanging callback and without
+	$(SWIFT) build -c release --product apus
+	python3 -B Tests/EndToEnd/measure_callback_latency.py
+
 .build-python/installed: Tests/EndToEnd/requirements.txt
 	Packaging/install-deps.sh --lint
 	python3 -m venv --clear .build-python
