@@ -69,6 +69,7 @@ struct CheckCommand: ParsableCommand {
                 _ = try PolicyFiles.rules(authorisation.file, format: authorisation.format)
             }
         }
+        attempt { try ExternalAccessLoader.check(configuration) }
         attempt { _ = try APIKeyTable.read(configuration.admin.apiKeyFile) }
         attempt { _ = try WebhookSettings(configuration.webhooks) }
         for listener in configuration.listeners where !listener.certificates.isEmpty {

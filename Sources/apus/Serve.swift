@@ -39,9 +39,7 @@ enum Serve {
         let log = ProcessLog(configuration.log)
         defer { log.flush() }
         let descriptorLimit = DescriptorLimit.raise()
-        let access = try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
-            try AccessControl(configuration, wallTime: { Clocks.wall }) { SecureRandom.bytes($0) }
-        }
+        let access = try accessControl(configuration, log)
         defer { access.stop() }
         let certificates = try attempt(log, ServeExit.configuration) { () throws(TLSError) in
             try CertificateStore(configuration.listeners)
@@ -121,6 +119,20 @@ enum Serve {
             _ = kill(getpid(), SIGTERM)
         }
         options.isRemoved = { Removal.end(configuration.dataDirectory, log) }
+    }
+
+    private static func accessControl(
+        _ configuration: Configuration, _ log: ProcessLog
+    ) throws -> AccessControl {
+        let loader = ExternalAccessLoader(
+            .init(
+                wallTime: { Clocks.wall }, now: { Clocks.boot },
+                warn: { log.write(.warning, $0.escapedForLog) }))
+        return try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
+            try AccessControl(
+                configuration, external: { loader.load($0) }, wallTime: { Clocks.wall },
+                random: { SecureRandom.bytes($0) })
+        }
     }
 
     /// Writes the ready file. If that fails, stops the node, because the parent process would never
