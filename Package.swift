@@ -231,6 +231,7 @@ if !coreOnly {
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
+        tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", .product(name: "Yams", package: "Yams")],

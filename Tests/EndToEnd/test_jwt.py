@@ -37,12 +37,12 @@ def token(key=SECRET, algorithm="HS256", kid=None, **changes):
     return jwt.encode(claims(**changes), key, algorithm, headers={"kid": kid} if kid else None)
 
 
-def handmade(header, body, secret=SECRET.encode()):
+def handmade(header, body, secret=None):
     """Signs with HMAC-SHA256 what PyJWT would refuse to."""
     def encode(data):
         return base64.urlsafe_b64encode(data if isinstance(data, bytes) else json.dumps(data).encode()).rstrip(b"=")
     signed = encode(header) + b"." + encode(body)
-    return signed + b"." + encode(hmac.digest(secret, signed, hashlib.sha256))
+    return signed + b"." + encode(hmac.digest(secret or SECRET.encode(), signed, hashlib.sha256))
 
 
 class KeyFileTests(harness.ClusterTest):
