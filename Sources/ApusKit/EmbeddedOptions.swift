@@ -6,6 +6,7 @@ import Policy
 enum EmbeddedOptions {
     /// The node shares the processors with its host program.
     private static let defaults = ["pinLoops=false"]
+    private static let noWebhooks = "an embedded node calls no webhooks; use an EventSink instead"
 
     static func load(
         _ embedded: ApusNode.Configuration
@@ -35,14 +36,17 @@ enum EmbeddedOptions {
     ) -> [String] {
         let listeners = outcome.configuration.listeners.filter { $0.kind == .http }
         let names = listeners.map { "listeners.\($0.name)" }
-        return outcome.origins.keys.sorted().compactMap { name in
-            if names.contains(name) {
-                return "\(name): an embedded node has no HTTP listener; set it to off"
+        let webhooks = outcome.configuration.webhooks.isEmpty ? [] : ["webhooks: \(noWebhooks)"]
+        return webhooks
+            + outcome.origins.keys.sorted().compactMap { name -> String? in
+                if names.contains(name) {
+                    return "\(name): an embedded node has no HTTP listener; set it to off"
+                }
+                if embedded.authenticator != nil, CustomAuthenticator.replacedOptions.contains(name)
+                {
+                    return "\(name): the custom authenticator replaces this option; remove it"
+                }
+                return nil
             }
-            if embedded.authenticator != nil, CustomAuthenticator.replacedOptions.contains(name) {
-                return "\(name): the custom authenticator replaces this option; remove it"
-            }
-            return nil
-        }
     }
 }

@@ -3,6 +3,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import NIOSSL
 
 /// A blocking client of the HTTP API that uses one connection per request.
 ///
@@ -13,16 +14,19 @@ struct APIClient {
     let address: APIAddress
     let key: String?
     let timeoutSeconds: Int64
+    /// Set if the address is an `https` URL.
+    let tls: ClientTLS?
 
     /// Sends a request and returns the JSON response, or `null` if it has no body. `path` is
     /// relative to `/api/v1/`.
     @discardableResult
-    func send(_ method: HTTPMethod, _ path: String, body: JSONValue? = nil) throws(CtlError)
-        -> JSONValue
-    {
+    func send(
+        _ method: HTTPMethod, _ path: String, body: JSONValue? = nil, headers: HTTPHeaders = [:]
+    ) throws(CtlError) -> JSONValue {
         let bytes = body?.encoded ?? []
         var head = HTTPRequestHead(version: .http1_1, method: method, uri: "/api/v1/" + path)
         head.headers = ["Host": address.authority, "Content-Length": "\(bytes.count)"]
+        head.headers.add(contentsOf: headers)
         if body != nil { head.headers.add(name: "Content-Type", value: "application/json") }
         if let key { head.headers.add(name: "Authorization", value: "Bearer \(key)") }
         let response = try exchange(head, bytes)
@@ -42,9 +46,7 @@ struct APIClient {
                 .unavailable,
                 "unexpected response from \(address) (HTTP \(status)); is this an Apus node?")
         }
-        let kind: CtlError.Kind =
-            status == 504 ? .outcomeUnknown : status >= 500 ? .unavailable : .refused
-        return CtlError(kind, "\(detail) (\(code))")
+        return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))", status: status)
     }
 
     private func exchange(_ head: HTTPRequestHead, _ body: [UInt8]) throws(CtlError)
@@ -59,6 +61,7 @@ struct APIClient {
         }
         defer { timer.cancel() }
         channel.eventLoop.submit {
+            if let tls { try channel.pipeline.syncOperations.addHandler(tls.handler()) }
             try channel.pipeline.syncOperations.addHTTPClientHandlers()
             try channel.pipeline.syncOperations.addHandler(ResponseReader(response))
             channel.write(HTTPClientRequestPart.head(head), promise: nil)
@@ -69,6 +72,9 @@ struct APIClient {
         do {
             return try response.futureResult.wait()
         } catch {
+            if let problem = ClientTLS.handshakeProblem(error) {
+                throw CtlError(.unavailable, "cannot connect to \(address): \(problem)")
+            }
             let note = head.method == .GET ? "" : "; the request may still take effect"
             throw CtlError(
                 .outcomeUnknown, "no response from \(address): \(Self.cause(error))\(note)")
@@ -80,7 +86,7 @@ struct APIClient {
             .connectTimeout(.seconds(timeoutSeconds))
         do {
             switch address {
-            case .host(let host, let port):
+            case .host(let host, let port, _):
                 return try bootstrap.connect(host: host, port: port).wait()
             case .unix(let path): return try bootstrap.connect(unixDomainSocketPath: path).wait()
             }
@@ -100,33 +106,35 @@ struct APIClient {
 
 /// The address of a node's HTTP listener.
 enum APIAddress: CustomStringConvertible {
-    case host(String, port: Int)
+    case host(String, port: Int, usesTLS: Bool)
     case unix(path: String)
 
-    /// Parses `http://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
+    /// Parses `http[s]://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
     init?(_ text: String) {
         if text.hasPrefix("unix:") {
             self = .unix(path: String(text.dropFirst("unix:".count)))
             return
         }
         guard let url = URL(string: text.contains("://") ? text : "http://" + text),
-            url.scheme == "http", url.user == nil, url.query == nil, ["", "/"].contains(url.path),
-            let host = url.host, !host.isEmpty, let port = UInt16(exactly: url.port ?? 80)
+            url.scheme == "http" || url.scheme == "https", url.user == nil, url.query == nil,
+            ["", "/"].contains(url.path), let host = url.host, !host.isEmpty,
+            let port = UInt16(exactly: url.port ?? (url.scheme == "https" ? 443 : 80))
         else { return nil }
-        self = .host(host, port: Int(port))
+        self = .host(host, port: Int(port), usesTLS: url.scheme == "https")
     }
 
     /// The value of the `Host` header.
     var authority: String {
         switch self {
-        case .host(let host, let port): host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        case .host(let host, let port, _):
+            host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
         case .unix: "localhost"
         }
     }
 
     var description: String {
         switch self {
-        case .host: "http://" + authority
+        case .host(_, _, let usesTLS): (usesTLS ? "https://" : "http://") + authority
         case .unix(let path): "unix:" + path
         }
     }

@@ -15,7 +15,10 @@ struct CtlCommand: ParsableCommand {
             command line.
             """,
         subcommands: [
-            ClusterCommand.self, NodeCommand.self, RangeCommand.self, BalancerCommand.self,
+            ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
+            PublishCommand.self, TenantsCommand.self, UsersCommand.self, RulesCommand.self,
+            BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
+            NodeCommand.self, RangeCommand.self, BalancerCommand.self,
         ])
 }
 
@@ -29,9 +32,9 @@ extension CtlSubcommand {
     func run() throws {
         do throws(CtlError) {
             let report = try perform(try options.client())
-            print(options.json ? String(decoding: report.json.encoded, as: UTF8.self) : report.text)
+            report.write(asJSON: options.json)
         } catch {
-            Terminal.printError("error: \(error.text)")
+            Terminal.printError("error: \(error.text.printable)")
             throw ExitCode(error.kind.rawValue)
         }
     }
@@ -46,14 +49,27 @@ struct CtlError: Error {
         case outcomeUnknown = 3
         case unauthorized = 4
         case usage = 64
+
+        /// The kind of an error response of a node.
+        init(status: UInt) {
+            self = status == 504 ? .outcomeUnknown : status >= 500 ? .unavailable : .refused
+        }
     }
 
     let kind: Kind
     let text: String
+    /// The HTTP status, if the node refused the request.
+    let status: UInt?
 
-    init(_ kind: Kind, _ text: String) {
+    init(_ kind: Kind, _ text: String, status: UInt? = nil) {
+        self.status = status
         self.kind = kind
         self.text = text
+    }
+
+    /// Reports a failure to read or parse a local file as an invalid command line.
+    static func reading<Value>(_ body: () throws -> Value) throws(CtlError) -> Value {
+        do { return try body() } catch { throw CtlError(.usage, "\(error)") }
     }
 }
 
@@ -63,11 +79,13 @@ struct CtlOptions: ParsableArguments {
     private static let standardURL = "http://127.0.0.1:8091"
     private static let keyBytesMax = 4_096
 
-    @Option(help: "http://HOST:PORT or unix:PATH. (default: $APUSCTL_URL, or \(standardURL))")
+    @Option(help: "http[s]://HOST:PORT or unix:PATH. (default: $APUSCTL_URL, or \(standardURL))")
     var url: String?
 
     @Option(help: "A file that holds the API key. (default: the key is $APUSCTL_API_KEY)")
     var keyFile: String?
+
+    @OptionGroup var tls: TLSOptions
 
     /// The default is longer than `AdminLimits.requestTime`, so that the node's own timeout
     /// response arrives first.
@@ -80,10 +98,12 @@ struct CtlOptions: ParsableArguments {
     func client() throws(CtlError) -> APIClient {
         let url = url ?? ProcessInfo.processInfo.environment["APUSCTL_URL"] ?? Self.standardURL
         guard let address = APIAddress(url) else {
-            throw CtlError(.usage, "'\(url)' is neither http://HOST:PORT nor unix:PATH")
+            throw CtlError(.usage, "'\(url)' is neither http[s]://HOST:PORT nor unix:PATH")
         }
         guard timeout > 0 else { throw CtlError(.usage, "--timeout must be at least 1") }
-        return APIClient(address: address, key: try key(), timeoutSeconds: Int64(timeout))
+        return APIClient(
+            address: address, key: try key(), timeoutSeconds: Int64(timeout),
+            tls: try tls.load(for: address))
     }
 
     /// Reads the API key. It is never passed as an argument, because other users can read a

@@ -1,9 +1,34 @@
 import Admin
+import Foundation
 
 /// The output of a subcommand, as JSON and as human-readable text.
 struct CtlReport {
     let json: JSONValue
     let text: String
+    /// Lines for standard error, besides the `warnings` of the response.
+    var notes: [String] = []
+    /// Bytes that are written instead of `text`, unchanged and without a line break.
+    var raw: [UInt8]?
+
+    func write(asJSON: Bool) {
+        let line = asJSON ? json.encoded : Array(text.utf8)
+        FileHandle.standardOutput.write(Data((asJSON ? nil : raw) ?? line + [0x0A]))
+        let warnings = (json["warnings"]?.list ?? []).compactMap(\.text).map { "warning: " + $0 }
+        for note in warnings + notes { Terminal.printError(note.printable) }
+    }
+
+    /// Reports a change whose response has no body.
+    static func done(_ outcome: String, _ subject: String) -> CtlReport {
+        CtlReport(json: ["outcome": .text(outcome)], text: "\(subject.printable) is \(outcome).")
+    }
+
+    /// A column's heading, and the member that it shows.
+    typealias Columns = KeyValuePairs<String, String>
+
+    /// Formats objects as a table with one row each.
+    static func table(_ items: [JSONValue], _ columns: Columns) -> String {
+        table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
+    }
 
     /// Formats rows of equal length as aligned columns.
     static func table(_ rows: [[String]]) -> String {
@@ -22,8 +47,23 @@ struct CtlReport {
 extension JSONValue {
     /// Formats a member of an object as a table cell.
     func cell(_ name: String) -> String {
+        // The API names its times, which are in milliseconds since 1970, like `expiresAt`.
+        if name.hasSuffix("At"), let milliseconds = self[name]?.integer {
+            return Date(timeIntervalSince1970: Double(milliseconds / 1_000)).formatted(.iso8601)
+        }
         let text = self[name]?.plainText ?? ""
-        return text.isEmpty ? "-" : text
+        return text.isEmpty ? "-" : text.printable
+    }
+
+    /// Formats the members of an object as one row each.
+    func details(without omitted: Set<String> = []) -> String {
+        let names = (members ?? []).map(\.name).filter { !omitted.contains($0) && $0 != "warnings" }
+        return CtlReport.table(names.map { [$0.printable, cell($0)] })
+    }
+
+    /// An object of those members that have a value.
+    static func fields(_ members: KeyValuePairs<String, JSONValue?>) -> JSONValue {
+        .object(members.compactMap { name, value in value.map { JSONMember(name, $0) } })
     }
 
     /// Returns a list member that the response must contain.
@@ -42,6 +82,24 @@ extension JSONValue {
         case .text(let text): text
         case .list(let items): items.map(\.plainText).joined(separator: ",")
         case .integer, .decimal, .object: String(decoding: encoded, as: UTF8.self)
+        }
+    }
+}
+
+extension String? {
+    var json: JSONValue? { map(JSONValue.text) }
+}
+
+extension String {
+    /// The text with control characters escaped, so that a client's names cannot control the
+    /// operator's terminal or forge a row.
+    var printable: String {
+        unicodeScalars.reduce(into: "") { text, scalar in
+            switch scalar.properties.generalCategory {
+            case .control, .format, .lineSeparator, .paragraphSeparator:
+                text += scalar.escaped(asASCII: true)
+            default: text.unicodeScalars.append(scalar)  // foreign enum
+            }
         }
     }
 }

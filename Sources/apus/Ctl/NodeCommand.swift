@@ -7,8 +7,8 @@ import NIOPosix
 /// `apus ctl node`: commands for one node of the cluster, sent through the API of any node.
 struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "node", abstract: "Take a node out of service, or out of the cluster.",
-        subcommands: [Drain.self, Undrain.self, Leave.self, Evict.self])
+        commandName: "node", abstract: "Drain, remove or reload a node, or change its log level.",
+        subcommands: [Drain.self, Undrain.self, Leave.self, Evict.self, Reload.self, LogLevel.self])
 
     /// `apus ctl node drain`.
     struct Drain: CtlSubcommand {

@@ -1,0 +1,44 @@
+import Admin
+import Base
+import Foundation
+
+extension CtlSubcommand {
+    /// Splits arguments of the form `NAME=VALUE`.
+    func pairs(_ arguments: [String]) throws(CtlError) -> [(name: String, value: String)] {
+        try arguments.map { argument throws(CtlError) in
+            let parts = argument.split(
+                separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            guard parts.count == 2 else {
+                throw CtlError(.usage, "'\(argument)' is not NAME=VALUE")
+            }
+            return (String(parts[0]), String(parts[1]))
+        }
+    }
+
+    /// Reads a file, or standard input if the path is `-`.
+    func read(_ path: String) throws(CtlError) -> [UInt8] {
+        // The largest value of `admin.bodyBytesMax`.
+        let bytesMax = 256 << 20
+        guard path == "-" else {
+            return try CtlError.reading { try FileBytes.read(path, limit: bytesMax) }
+        }
+        let data = try CtlError.reading {
+            try FileHandle.standardInput.read(upToCount: bytesMax + 1)
+        }
+        guard data?.count ?? 0 <= bytesMax else {
+            throw CtlError(.usage, "standard input is longer than \(bytesMax) bytes")
+        }
+        return Array(data ?? Data())
+    }
+}
+
+extension CtlReport {
+    /// Reports the content of a file or a message: unchanged, unless it goes to a terminal.
+    init(json: JSONValue, content: [UInt8]) {
+        let lines = String(decoding: content, as: UTF8.self).split(
+            omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+        self.init(
+            json: json, text: lines.map { String($0).printable }.joined(separator: "\n"),
+            raw: isatty(STDOUT_FILENO) == 1 ? nil : content)
+    }
+}

@@ -1,0 +1,76 @@
+import Admin
+import ArgumentParser
+
+/// `apus ctl rules`: the access rules of the replicated configuration.
+struct RulesCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rules", abstract: "Manage the access rules of the cluster and its tenants.",
+        subcommands: [List.self, Show.self, Import.self, Delete.self])
+
+    /// `apus ctl rules list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List the stored rule sets.")
+
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, APIPath("rules", "sets"),
+                [
+                    "TENANT": "tenant", "FORMAT": "format", "BYTES": "byteCount",
+                    "REVISION": "revision",
+                ]
+            )
+        }
+    }
+
+    /// `apus ctl rules show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print a rule set as a file.")
+
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let rules = try client.send(.GET, scope.add(to: APIPath("rules")))
+            return CtlReport(json: rules, content: Array((rules["text"]?.text ?? "").utf8))
+        }
+    }
+
+    /// `apus ctl rules import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace a rule set with the rules of a file.", aliases: ["set"])
+
+        @Argument(help: "The rule file, or - for standard input.") var file: String
+        @Option(help: "apus, or mosquitto for an acl_file.") var format = "apus"
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var revision: RevisionOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            guard let text = String(validating: try read(file), as: UTF8.self) else {
+                throw CtlError(.usage, "\(file) is not UTF-8 text")
+            }
+            let rules = try client.send(
+                .PUT, scope.add(to: APIPath("rules")),
+                body: ["text": .text(text), "format": .text(format)], headers: revision.headers)
+            let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
+            return CtlReport(json: rules, text: "The rules of \(owner) are stored.")
+        }
+    }
+
+    /// `apus ctl rules delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Delete a rule set.")
+
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.DELETE, scope.add(to: APIPath("rules")))
+            return .done("deleted", "The rule set")
+        }
+    }
+}

@@ -1,0 +1,78 @@
+import Admin
+import ArgumentParser
+import NIOHTTP1
+
+/// `--tenant` for things that always belong to a tenant.
+struct TenantOption: ParsableArguments {
+    @Option(help: "The tenant. (default: that of the API key, or 'default')")
+    var tenant: String?
+
+    func add(to path: APIPath) -> APIPath { path.with(["tenant": tenant]) }
+}
+
+/// `--tenant` for things that belong to a tenant or to the whole cluster.
+struct ScopeOption: ParsableArguments {
+    @Option(help: "The tenant. (default: that of the API key, or the whole cluster)")
+    var tenant: String?
+
+    func add(to path: APIPath) -> APIPath { path.with(["tenant": tenant]) }
+}
+
+/// Makes a change conditional, so that it cannot overwrite somebody else's.
+struct RevisionOption: ParsableArguments {
+    @Option(help: "Make the change only if the record has this revision; 0 means that it is new.")
+    var ifRevision: UInt64?
+
+    var headers: HTTPHeaders {
+        guard let ifRevision else { return [:] }
+        return ifRevision == 0 ? ["If-None-Match": "*"] : ["If-Match": "\"\(ifRevision)\""]
+    }
+}
+
+/// How much of a list is fetched.
+struct PageOptions: ParsableArguments {
+    private static let pageMax = 1_000
+
+    @Option(help: "The most rows to show.")
+    var limit = 1_000
+
+    @Flag(help: "Show all rows.")
+    var all = false
+
+    @Option(help: "Continue a list that was cut off.")
+    var cursor: String?
+
+    /// Fetches pages until there are enough rows or no more.
+    func list(
+        _ client: APIClient, _ path: APIPath, _ columns: CtlReport.Columns
+    ) throws(CtlError) -> CtlReport {
+        guard limit > 0 else { throw CtlError(.usage, "--limit must be at least 1") }
+        var (items, cursor) = ([JSONValue](), cursor)
+        repeat {
+            let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
+            let page = try client.send(.GET, path.with(["limit": "\(count)", "cursor": cursor]))
+            items += try page.items("items")
+            cursor = page["cursor"]?.text
+        } while cursor != nil && (all || items.count < limit)
+        return CtlReport(
+            json: .fields(["items": .list(items), "cursor": cursor.json]),
+            text: CtlReport.table(items, columns),
+            notes: cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? [])
+    }
+}
+
+/// A duration on the command line, such as `90s` or `7d`.
+struct Seconds: ExpressibleByArgument {
+    private static let units: [Character: Int] = ["s": 1, "m": 60, "h": 3_600, "d": 86_400]
+
+    let count: Int
+
+    init?(argument: String) {
+        guard let unit = argument.last.flatMap({ Self.units[$0] }),
+            let number = UInt32(argument.dropLast())
+        else { return nil }
+        count = Int(number) * unit
+    }
+
+    var json: JSONValue { .integer(count) }
+}

@@ -1,0 +1,99 @@
+import Admin
+import ArgumentParser
+
+/// `apus ctl subscriptions`: the subscriptions and shared groups of a tenant.
+struct SubscriptionsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "subscriptions",
+        abstract: "Find and change subscriptions; show shared groups.",
+        subcommands: [List.self, Add.self, Delete.self, Groups.self, Queue.self])
+
+    /// `apus ctl subscriptions list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List a tenant's subscriptions.")
+
+        @Option(help: "Only those that match this topic.") var topic: String?
+        @Option(help: "Only those with exactly this topic filter.") var filter: String?
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let path = APIPath("subscriptions").with(["topic": topic, "filter": filter])
+            return try page.list(
+                client, tenant.add(to: path),
+                ["CLIENT": "clientID", "ONLINE": "online", "QOS": "qos", "FILTER": "filter"])
+        }
+    }
+
+    /// `apus ctl subscriptions add`.
+    struct Add: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Subscribe on behalf of a session.")
+
+        @OptionGroup var session: SessionArgument
+        @Argument(help: "The topic filter.") var filter: String
+        @Option(help: "The maximum QoS.") var qos = 1
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let granted = try client.send(
+                .POST, session.path("subscriptions"),
+                body: ["filter": .text(filter), "qos": .integer(qos)])
+            return CtlReport(
+                json: granted,
+                text: "Subscribed to \(granted.cell("filter")) with QoS \(granted.cell("qos")).")
+        }
+    }
+
+    /// `apus ctl subscriptions delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Unsubscribe on behalf of a session.")
+
+        @OptionGroup var session: SessionArgument
+        @Argument(help: "The topic filter.") var filter: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.DELETE, session.path("subscriptions").with(["filter": filter]))
+            return .done("deleted", "The subscription to \(filter)")
+        }
+    }
+
+    /// `apus ctl subscriptions groups`.
+    struct Groups: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the shared groups with their backlog.")
+
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, tenant.add(to: APIPath("groups")),
+                [
+                    "GROUP": "name", "MEMBERS": "members", "ONLINE": "onlineMembers",
+                    "QUEUED": "queuedMessages", "BYTES": "queuedBytes", "IN-FLIGHT": "inFlight",
+                ])
+        }
+    }
+
+    /// `apus ctl subscriptions queue`.
+    struct Queue: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the messages that wait for a shared group, without removing them.")
+
+        @Argument(help: "The whole filter, such as $share/workers/jobs/#.") var group: String
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, tenant.add(to: APIPath("groups", group, "queue")),
+                ClientsCommand.Queue.columns)
+        }
+    }
+}

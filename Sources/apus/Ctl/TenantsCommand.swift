@@ -1,0 +1,131 @@
+import Admin
+import ArgumentParser
+import ConfigurationFiles
+import Policy
+
+/// `apus ctl tenants`: the tenants of the replicated configuration.
+struct TenantsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "tenants", abstract: "Manage tenants with their settings and quotas.",
+        subcommands: [List.self, Show.self, Change.self, Delete.self, Import.self])
+
+    /// `apus ctl tenants list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List the tenants.")
+
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, APIPath("tenants"),
+                [
+                    "TENANT": "name", "USERS": "users", "BANS": "bans", "KEYS": "keys",
+                    "RULES": "hasRules", "SETTINGS": "settings",
+                ])
+        }
+    }
+
+    /// `apus ctl tenants show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Show a tenant's settings.")
+
+        @Argument var name: String
+        @Flag(help: "Show every setting that is in force, not only the stored ones.")
+        var effective = false
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let tenant = try client.send(.GET, APIPath("tenants", name))
+            let settings = tenant[effective ? "effectiveSettings" : "settings"]?.details() ?? ""
+            return CtlReport(
+                json: tenant,
+                text: tenant.details(without: ["settings", "effectiveSettings"]) + "\n\n"
+                    + (settings.isEmpty ? "No stored settings." : settings))
+        }
+    }
+
+    /// `apus ctl tenants set`.
+    struct Change: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set", abstract: "Create a tenant, or change some of its settings.")
+
+        @Argument var name: String
+        @Argument(help: ArgumentHelp("Such as TotalConnections=100.", valueName: "setting=value"))
+        var settings: [String] = []
+        @Option(help: "A setting that returns to its configured value. May be repeated.")
+        var reset: [String] = []
+        @OptionGroup var revision: RevisionOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let body: JSONValue = [
+                "settings": .object(try pairs(settings).map { JSONMember($0, .text($1)) }),
+                "reset": .list(reset.map(JSONValue.text)),
+            ]
+            let tenant = try client.send(
+                .PATCH, APIPath("tenants", name), body: body, headers: revision.headers)
+            return CtlReport(json: tenant, text: "Tenant \(tenant.cell("name")) is stored.")
+        }
+    }
+
+    /// `apus ctl tenants delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Delete a stored tenant.")
+
+        @Argument var name: String
+        @Flag(help: "Also delete its users, rules, bans and API keys.") var purge = false
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.DELETE, APIPath("tenants", name).with(["purge": purge ? "true" : nil]))
+            return .done("deleted", "Tenant \(name)")
+        }
+    }
+
+    /// `apus ctl tenants import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Store the tenants of a configuration file, replacing their stored settings.")
+
+        @Argument(help: "A YAML configuration file with a section 'tenants'.") var file: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let root = try CtlError.reading { try ConfigurationFile.load(file) }
+            guard let section = Self.entries(root).first(where: { $0.name == "tenants" }) else {
+                throw CtlError(.usage, "\(file) has no section 'tenants'")
+            }
+            let errors = ConfigurationDecoder.decode([.map([section], section.mark)]).errors
+            if let error = errors.first { throw CtlError(.usage, "\(error)") }
+            let tenants = Self.entries(section.value)
+            for (done, tenant) in tenants.enumerated() {
+                let settings = Self.entries(tenant.value).map {
+                    JSONMember($0.name, .text(Self.text($0.value)))
+                }
+                do throws(CtlError) {
+                    try client.send(
+                        .PUT, APIPath("tenants", tenant.name), body: ["settings": .object(settings)]
+                    )
+                } catch {
+                    throw error.after(importing: done, of: tenants.count, "tenants")
+                }
+            }
+            return CtlReport(
+                json: ["imported": .integer(tenants.count)],
+                text: "Imported tenants: \(tenants.count).")
+        }
+
+        private static func entries(_ value: OptionValue) -> [OptionEntry] {
+            if case .map(let entries, _) = value { entries } else { [] }
+        }
+
+        private static func text(_ value: OptionValue) -> String {
+            switch value {
+            case .scalar(let text, _): text
+            case .list(let items, _): items.joined(separator: ",")
+            case .cleared, .map: ""
+            }
+        }
+    }
+}

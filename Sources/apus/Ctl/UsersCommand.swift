@@ -1,0 +1,116 @@
+import Admin
+import ArgumentParser
+import Policy
+
+/// `apus ctl users`: the users of the replicated configuration.
+struct UsersCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "users", abstract: "Manage the users that may log in on every node.",
+        subcommands: [List.self, Change.self, Delete.self, Import.self])
+
+    /// `apus ctl users list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List a tenant's users.")
+
+        @Option(help: "Only names that begin with this text.") var prefix: String?
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, tenant.add(to: APIPath("users").with(["prefix": prefix])),
+                ["USER": "name", "TENANT": "tenant", "HASH": "algorithm", "REVISION": "revision"])
+        }
+    }
+
+    /// `apus ctl users set`.
+    struct Change: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set", abstract: "Add a user, or change its password.",
+            discussion: """
+                On a terminal, the password is prompted for twice. Otherwise it is the first line \
+                of standard input.
+                """)
+
+        @OptionGroup var user: UserArgument
+        @Option(help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).")
+        var algorithm: String?
+        @OptionGroup var revision: RevisionOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let password = try CtlError.reading { try PasswordPrompt.read() }
+            guard !password.isEmpty else { throw CtlError(.usage, "the password is empty") }
+            let body = JSONValue.fields([
+                "password": .text(password), "algorithm": algorithm.json,
+            ])
+            let stored = try client.send(.PUT, user.path, body: body, headers: revision.headers)
+            return CtlReport(
+                json: stored,
+                text: "User \(stored.cell("name")) of tenant \(stored.cell("tenant")) is stored.")
+        }
+    }
+
+    /// `apus ctl users delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a user, and disconnect its clients.")
+
+        @OptionGroup var user: UserArgument
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.DELETE, user.path)
+            return .done("deleted", "User \(user.name)")
+        }
+    }
+
+    /// `apus ctl users import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Store the users of a password file of Apus or mosquitto.",
+            discussion: """
+                The users keep their passwords. A name of the form tenant/user belongs to that \
+                tenant, unless --tenant is given: then all names are taken literally.
+                """)
+
+        @Argument(help: "The password file.") var file: String
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let table = try CtlError.reading { try PolicyFiles.passwords(file) }
+            let users = table.entries.sorted { $0.key < $1.key }.map { login, entry in
+                let (owner, name) = UserArgument.split(login, tenant: tenant.tenant)
+                return JSONValue.fields([
+                    "name": .text(name), "tenant": owner.json,
+                    "passwordHash": .text(entry.text),
+                ])
+            }
+            return try BatchImport(kind: "users", entries: users, warnings: table.warnings.messages)
+                .run(client, tenant: nil)
+        }
+    }
+}
+
+/// The argument that names a user.
+struct UserArgument: ParsableArguments {
+    @Argument(help: "The user name. Without --tenant, it may be written as tenant/user.")
+    var name: String
+
+    @OptionGroup var tenant: TenantOption
+
+    var path: APIPath {
+        let (owner, user) = Self.split(name, tenant: tenant.tenant)
+        return APIPath("users", user).with(["tenant": owner])
+    }
+
+    /// Separates a login name as a node does by default, unless the tenant is given.
+    static func split(_ login: String, tenant: String?) -> (tenant: String?, user: String) {
+        guard tenant == nil, let slash = login.firstIndex(of: "/"),
+            let named = TenantName(login[..<slash])
+        else { return (tenant, login) }
+        return (named.text, String(login[slash...].dropFirst()))
+    }
+}
