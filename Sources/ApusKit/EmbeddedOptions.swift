@@ -36,7 +36,8 @@ enum EmbeddedOptions {
     ) -> [String] {
         let listeners = outcome.configuration.listeners.filter { $0.kind == .http }
         let names = listeners.map { "listeners.\($0.name)" }
-        let webhooks = outcome.configuration.webhooks.isEmpty ? [] : ["webhooks: \(noWebhooks)"]
+        let webhooks =
+            outcome.configuration.webhooks.urls.isEmpty ? [] : ["webhooks.urls: \(noWebhooks)"]
         return webhooks
             + outcome.origins.keys.sorted().compactMap { name -> String? in
                 if names.contains(name) {

@@ -32,7 +32,7 @@ extension CtlSubcommand {
     func run() throws {
         do throws(CtlError) {
             let report = try perform(try options.client())
-            report.write(asJSON: options.json)
+            try report.write(asJSON: options.json)
         } catch {
             Terminal.printError("error: \(error.text.printable)")
             throw ExitCode(error.kind.rawValue)

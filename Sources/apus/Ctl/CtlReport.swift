@@ -10,9 +10,17 @@ struct CtlReport {
     /// Bytes that are written instead of `text`, unchanged and without a line break.
     var raw: [UInt8]?
 
-    func write(asJSON: Bool) {
+    func write(asJSON: Bool) throws(CtlError) {
         let line = asJSON ? json.encoded : Array(text.utf8)
-        FileHandle.standardOutput.write(Data((asJSON ? nil : raw) ?? line + [0x0A]))
+        let bytes = (asJSON ? nil : raw) ?? line + [0x0A]
+        do {
+            try FileHandle.standardOutput.write(contentsOf: bytes)
+        } catch {
+            // A reader such as `head` may close the pipe once it has seen enough.
+            if errno == EPIPE { return }
+            throw CtlError(
+                .outcomeUnknown, "the request succeeded, but its output cannot be written")
+        }
         let warnings = (json["warnings"]?.list ?? []).compactMap(\.text).map { "warning: " + $0 }
         for note in warnings + notes { Terminal.printError(note.printable) }
     }

@@ -65,7 +65,10 @@ struct KeysCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let keys = try CtlError.reading { try APIKeyTable.read(file) }.entries ?? []
+            let entries = try CtlError.reading { try APIKeyTable.read(file) }.entries ?? []
+            // The first stored key may close an open API, so it should be one that can continue.
+            let isFull = { (key: APIKeyTable.Entry) in key.role == .admin && key.tenant == nil }
+            let keys = entries.filter(isFull) + entries.filter { !isFull($0) }
             var skipped: [JSONValue] = []
             for (done, key) in keys.enumerated() {
                 let digest = key.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
