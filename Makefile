@@ -84,6 +84,13 @@ callback-latency: deps ## compare established clients' latency with a hanging ca
 	.build-python/bin/pip install --quiet --disable-pip-version-check --requirement $<
 	touch $@
 
+.PHONY: fuzz-api
+fuzz-api: deps .build-python/installed ## run schemathesis against the API of three nodes [ARGS="--max-examples 100"]
+	.build-python/bin/pip install --quiet --disable-pip-version-check \
+		--requirement Tests/EndToEnd/requirements-fuzz.txt
+	$(SWIFT) build -c release --product apus
+	.build-python/bin/python -B Tests/EndToEnd/fuzz_api.py $(ARGS)
+
 .PHONY: embedding
 embedding: deps ## build and run the example of Docs/EMBEDDING.md against the last commit
 	Tests/Embedding/check_example.py $(ARGS)

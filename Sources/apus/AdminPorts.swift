@@ -29,6 +29,7 @@ final class AdminPorts {
             var options = AdminOptions(address: listener.address)
             options.proxyProtocol = listener.proxyProtocol
             options.trustedNetworks = listener.trustedNetworks
+            options.servesBifroMQ = configuration.admin.servesBifroMQ
             options.tls = certificates.context(of: listener.name)
             options.logRefusal = { log.write(.notice, $0) }
             do throws(AdminError) {

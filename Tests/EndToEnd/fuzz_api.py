@@ -1,0 +1,47 @@
+#!/usr/bin/env python3
+"""Runs schemathesis against a cluster of three nodes. `make fuzz-api` installs it and calls this script.
+
+Arguments are passed on to `schemathesis run`. Afterwards every node must still be running and serve clients.
+"""
+
+import pathlib
+import subprocess
+import sys
+
+import harness
+
+# These operations would take the cluster apart if a generated request named one of its nodes. They run last, with a
+# node that does not exist.
+MEMBERSHIP = "^(drainNode|leaveCluster|removeNode)$"
+
+CONFIGURATION = """
+[checks.positive_data_acceptance]
+# The document cannot express every rule, such as the syntax of a topic filter or members that exclude each other.
+enabled = false
+
+[checks.negative_data_rejection]
+expected-statuses = [400, 404, 405, 412, 413, 414, 415, 422]
+
+[[operations]]
+include-operation-id-regex = "{membership}"
+parameters = {{ "path.node" = 4711 }}
+"""
+
+
+def main():
+    with harness.Cluster() as cluster:
+        key = cluster.add_key()
+        nodes = cluster.start(3, {"admin.apiKeyFile": cluster.directory / "keys"})
+        configuration = cluster.write("schemathesis.toml", CONFIGURATION.format(membership=MEMBERSHIP))
+        done = subprocess.run(
+            [pathlib.Path(sys.executable).with_name("schemathesis"), "--config-file", configuration, "run",
+             f"{nodes[1].url}/api/v1/openapi.json", "--header", f"Authorization: Bearer {key}", "--checks", "all",
+             "--max-examples", "30", "--request-timeout", "20", *sys.argv[1:]],
+            cwd=cluster.directory, check=False)
+        for node in nodes:
+            node.wait_ready()
+        return done.returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
