@@ -38,6 +38,10 @@ struct NodeRequestFormatTests {
         list.presence = .offline
         list.cursor = [1, 2, 3]
         list.limit = 17
+        list.search.user = [0x75]
+        list.search.network = IPNetwork("10.1.0.0/16")
+        list.search.node = NodeID(4)
+        _ = list.search.requireSubscription(topic: [0x61])
         return list
     }
 
@@ -51,6 +55,14 @@ struct NodeRequestFormatTests {
             .storedSessions(list), .connectedSessions(list), .session(session),
             .connection(connection), .subscriptions(session, skip: 3),
             .connectionSubscriptions(connection, skip: 0), .disconnect(connection),
+            .data(.groups(list)), .data(.storedQueue(list)), .data(.groupQueue(list)),
+            .data(.connectionQueue(list, token: 5)), .data(.disconnectMatching(list, nil)),
+            .data(.disconnect(connection, AdminRedirect(isPermanent: true, reference: "b:1883"))),
+            .data(.expireSessions(list, idleSeconds: 6)),
+            .data(.expireRetained(list, ageSeconds: 7)),
+            .data(
+                .publishOnce(.init(tenant: .standard, message: message), key: [1], fingerprint: 8)),
+            .data(.publishState(.standard, key: [1])),
             .terminate(session, publishesWill: true), .subscribe(session, subscription),
             .unsubscribe(session, filter: [0x61]),
             .subscribeConnection(connection, subscription),
@@ -102,7 +114,8 @@ struct NodeRequestFormatTests {
             .retainedPage(
                 AdminRetainedPage(
                     items: [.init(topic: [0x61], byteCount: 5, expiresAt: 0)], cursor: [1])),
-            .message(message, expiresAt: 8),
+            .message(message, expiresAt: 8), .data(.removed(3, cursor: [1])),
+            .data(.keyed(.duplicate)),
             .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])), .session(known),
             .connection(connected),
             .subscriptionPage(
