@@ -77,6 +77,7 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 callback-latency: deps ## compare established clients' latency with a hanging callback and without
 	$(SWIFT) build -c release --product apus
 	python3 -B Tests/EndToEnd/measure_callback_latency.py
+
 .PHONY: paging
 paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
 	$(SWIFT) build -c release --product apus

@@ -9,6 +9,8 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/node.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/messages.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/sessions.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/queues.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/bulk.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/subscriptions.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/tenants.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/users.json" suffix(, 0, )

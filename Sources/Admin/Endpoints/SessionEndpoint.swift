@@ -3,72 +3,32 @@ import Broker
 import MQTT
 import Policy
 
-/// Endpoints that list, show, disconnect and discard sessions.
+/// Endpoints that search, show, disconnect and discard sessions.
 enum SessionEndpoint {
-    // MARK: List
+    static let routes = [
+        Route("GET", "/api/v1/sessions", role: .viewer, scope: .tenant, list),
+        Route("GET", "/api/v1/sessions/{clientID}", role: .viewer, scope: .tenant, show),
+        Route("DELETE", "/api/v1/sessions/{clientID}", role: .operator, scope: .tenant, end),
+        Route("GET", "/api/v1/subscribers", role: .viewer, scope: .tenant, subscribers),
+    ]
 
-    /// Lists persistent sessions first, from the ranges, and then the transient sessions of each
-    /// node in turn.
+    // MARK: Search
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "prefix", "online", "limit", "cursor")
-        var list = AdminList(tenant: try request.tenant())
-        list.pattern = Array((request.query("prefix") ?? "").utf8)
-        guard list.pattern.count <= 0xFFFF else {
-            throw .badRequest("queryInvalid", "'prefix' is too long")
-        }
-        if let online = try request.flag("online") {
-            list.presence = online ? .online : .offline
-        }
-        let limit = try request.limit()
-        var cursor: PageCursor? = try PageCursor(request.query("cursor"))
-        var found: [AdminSession] = []
-        for _ in 0..<AdminLimits.queriesPerPage {
-            guard let position = cursor, found.count < limit else { break }
-            list.cursor = position.inner
-            list.limit = limit - found.count
-            let page = try await page(list, position, request.client)
-            found += page.sessions
-            cursor = try await next(position, page.cursor, list.presence, request.client)
-        }
-        return .json(.page(found.map { .object($0.members) }, cursor: cursor))
+        let (sessions, cursor) = try await SessionSearch(request).page()
+        return .json(Page(sessions.map { SessionBody($0) }, cursor: cursor))
     }
 
-    private static func page(
-        _ list: AdminList, _ address: PageCursor, _ client: AdminClient
-    ) async throws(Problem) -> AdminSessionPage {
-        let response: AdminResponse
-        if let node = address.node {
-            guard let cursor = AdminWorkerCursor(list.cursor) else { throw .cursorInvalid }
-            let known = await client.ask(
-                .connectedSessions(list), .address(WorkerAddress(node: node, worker: cursor.worker))
-            )
-            // The node has stopped, so its connections no longer exist.
-            if known == .refused(.moved) { return AdminSessionPage() }
-            if case .refused(let refusal) = known { throw Problem(refusal) }
-            response = known
-        } else {
-            response = try await client.queryOrThrow(.storedSessions(list))
+    /// Lists the sessions that have a selected subscription, each with those subscriptions.
+    static func subscribers(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        var search = try SessionSearch(request)
+        search.list.search.listsSubscriptions = true
+        if request.query("filter") == nil, request.query("topic") == nil {
+            search.list.search.requireSubscription()
         }
-        guard case .sessionPage(let page) = response else { throw Problem(.unavailable) }
-        return page
-    }
-
-    /// Returns the cursor of the next page, or nil after the last page.
-    private static func next(
-        _ pageCursor: PageCursor, _ inner: [UInt8], _ presence: AdminList.Presence,
-        _ client: AdminClient
-    ) async throws(Problem) -> PageCursor? {
-        if !inner.isEmpty { return PageCursor(node: pageCursor.node, inner: inner) }
-        guard presence != .offline else { return nil }
-        guard case .nodes(let nodes) = try await client.queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
-        // Visit nodes in ID order. Skip nodes that are down, because their connections no longer
-        // exist.
-        let next = nodes.first { node in
-            node.state != .down && pageCursor.node.map { $0 < node.node } ?? true
-        }
-        return next.map { PageCursor(node: $0.node, inner: []) }
+        let (sessions, cursor) = try await search.page()
+        let items = sessions.map { SessionBody($0, subscriptions: $0.subscriptions) }
+        return .json(Page(items, cursor: cursor))
     }
 
     // MARK: Show
@@ -92,23 +52,16 @@ enum SessionEndpoint {
         try request.allowQuery("tenant")
         let name = try name(request)
         let session = try await find(name, request.client)
-        var members = session.members
+        let subscriptions = await subscriptions(of: name, session, request.client)
+        var body = SessionBody(session, subscriptions: subscriptions)
         if let owner = session.owner {
             let connection = AdminConnectionName(session: name, token: owner.token)
             let response = await request.client.ask(
                 .connection(connection), .address(owner.address))
             // The connection may have closed since the lookup. In that case omit its details.
-            if case .connection(let shown) = response {
-                members.append(JSONMember("connection", .object(shown.members(owner))))
-                if !session.isStored {
-                    members.set("queuedMessages", .integer(Int(shown.queuedMessages)))
-                    members.set("subscriptionCount", .integer(Int(shown.subscriptionCount)))
-                }
-            }
+            if case .connection(let shown) = response { body.add(shown, owner) }
         }
-        let subscriptions = await subscriptions(of: name, session, request.client)
-        members.append(JSONMember("subscriptions", .list(subscriptions.map(\.json))))
-        return .json(.object(members))
+        return .json(body)
     }
 
     /// Returns up to `AdminLimits.pageMax` of the session's subscriptions. If a query fails,
@@ -157,54 +110,5 @@ enum SessionEndpoint {
             .disconnect(AdminConnectionName(session: name, token: owner.token)),
             .address(owner.address))
         return .nothing
-    }
-}
-
-extension AdminSession {
-    var members: [JSONMember] {
-        var members = [
-            JSONMember("clientID", .text(clientID.text)),
-            JSONMember("user", .text(user.text)),
-            JSONMember("online", .flag(isOnline)),
-            JSONMember("stored", .flag(isStored)),
-            JSONMember("hasWill", .flag(hasWill)),
-            JSONMember("subscriptionCount", .integer(Int(subscriptionCount))),
-            JSONMember("queuedMessages", .integer(Int(queuedMessages))),
-            JSONMember("queuedBytes", .integer(Int(clamping: queuedBytes))),
-        ]
-        if isStored {
-            members.append(
-                JSONMember("sessionExpiryInterval", .integer(Int(expirySeconds))))
-            if !isOnline { members += .time("expiresAt", expiresAt) }
-        }
-        return members
-    }
-}
-
-extension AdminConnection {
-    func members(_ owner: AdminSession.Owner) -> [JSONMember] {
-        let protocolVersion =
-            switch version {
-            case .v31: "3.1"
-            case .v311: "3.1.1"
-            case .v5: "5.0"
-            }
-        return [
-            JSONMember("peer", .text(peer)), JSONMember("listener", .text(listener)),
-            JSONMember("protocolVersion", .text(protocolVersion)),
-            JSONMember("webSocket", .flag(isWebSocket)),
-            JSONMember("keepAlive", .integer(Int(keepAlive))),
-            JSONMember("connectedAt", .integer(Int(clamping: connectedAt))),
-            JSONMember("inFlight", .integer(Int(inFlight))),
-            JSONMember("receiveMaximum", .integer(Int(receiveMaximum))),
-            JSONMember("node", .integer(Int(clamping: owner.address.node.rawValue))),
-            JSONMember("loop", .integer(Int(owner.address.worker.rawValue))),
-        ]
-    }
-}
-
-extension [JSONMember] {
-    mutating func set(_ name: String, _ value: JSONValue) {
-        if let index = firstIndex(where: { $0.name == name }) { self[index].value = value }
     }
 }

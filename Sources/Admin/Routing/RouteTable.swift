@@ -13,15 +13,10 @@ package enum RouteTable {
         NodeEndpoint.routes,
         PublishEndpoint.routes,
         RetainedEndpoint.routes,
-        [
-            Route("GET", "/api/v1/sessions", role: .viewer, scope: .tenant, SessionEndpoint.list),
-            Route(
-                "GET", "/api/v1/sessions/{clientID}", role: .viewer, scope: .tenant,
-                SessionEndpoint.show),
-            Route(
-                "DELETE", "/api/v1/sessions/{clientID}", role: .operator, scope: .tenant,
-                SessionEndpoint.end),
-        ],
+        SessionEndpoint.routes,
+        QueueEndpoint.routes,
+        BulkEndpoint.routes,
+        BatchEndpoint.routes,
         SubscriptionEndpoint.routes,
         TenantEndpoint.routes,
         UserEndpoint.routes,

@@ -1,0 +1,177 @@
+import Base
+import Broker
+import MQTT
+import NIOCore
+import Policy
+
+/// Endpoints that publish many messages, and that publish with an idempotency key.
+enum BatchEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/publish/batch", role: .operator, scope: .tenant, publishBatch),
+        Route("PUT", "/api/v1/messages/{idempotencyKey}", role: .operator, scope: .tenant, put),
+    ]
+
+    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let publish = try AdminPublish(try request.decode(PublishBody.self), request)
+        let key = try key(request.parameters[0])
+        request.audit.describe("topic \(publish.message.topic.text)")
+        return .json(try await publishOnce(publish, key: key, request.client))
+    }
+
+    /// Nothing is published unless the whole body is well-formed and the caller may publish in all
+    /// its tenants. After that, each message succeeds or fails by itself.
+    static func publishBatch(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let body = try request.decode(BatchBody.self)
+        guard (1...DataLimits.itemsMax).contains(body.messages.count) else {
+            throw .member("messages", "a list of 1 to \(DataLimits.itemsMax) messages")
+        }
+        let publishes = try body.publishes(request)
+        let key = try body.idempotencyKey.map(key)
+        let client = request.client
+        let end = client.limit(DataLimits.batchTime)
+        var results: [PublishResult] = []
+        while results.count < publishes.count, NIODeadline.now() < end {
+            let next = publishes[results.count...].prefix(DataLimits.concurrency)
+            if let key {
+                results += try await publishOnce(next, batchKey: key, client)
+            } else {
+                results += await publish(next, client)
+            }
+        }
+        let late = Problem(
+            .serviceUnavailable, "notAttempted", "the batch took too long; send this message again")
+        results += publishes[results.count...].map { _ in PublishResult(late) }
+        let failed = results.count { $0.error != nil }
+        request.audit.describe("\(results.count) messages, \(failed) failed")
+        return .json(BatchResult(results: results, failed: failed))
+    }
+
+    private static func key(_ text: String) throws(Problem) -> [UInt8] {
+        let key = Array(text.utf8)
+        guard (1...DataLimits.idempotencyKeyBytesMax).contains(key.count),
+            key.allSatisfy({ (0x20...0x7E).contains($0) })
+        else {
+            throw .badRequest(
+                "idempotencyKeyInvalid",
+                "an idempotency key must be 1 to \(DataLimits.idempotencyKeyBytesMax) printable "
+                    + "ASCII characters, such as a UUID")
+        }
+        return key
+    }
+
+    /// The topic selects the worker, which keeps the messages of one topic in order.
+    private static func publish(
+        _ publishes: ArraySlice<AdminPublish>, _ client: AdminClient
+    ) async -> [PublishResult] {
+        let responses = await client.askInOrder(
+            publishes.map { (.publish($0), .any(BucketHash.hash($0.message.topic))) })
+        return zip(publishes, responses).map { publish, response in
+            if case .refused(let refusal) = response { return PublishResult(Problem(refusal)) }
+            guard case .published(let outcome) = response else {
+                return PublishResult(Problem(.unavailable))
+            }
+            switch outcome {
+            case .delivered: return PublishResult(outcome: "delivered")
+            case .noMatchingSubscribers: return PublishResult(outcome: "noMatchingSubscribers")
+            case .refused(let code):
+                return PublishResult(Problem(code, isRetained: publish.message.retain))
+            }
+        }
+    }
+
+    /// Publishes the first messages, up to the first repeated topic, concurrently. Their keys lead to
+    /// different outboxes, so the messages of one topic stay in order only one after the other.
+    private static func publishOnce(
+        _ publishes: ArraySlice<AdminPublish>, batchKey: [UInt8], _ client: AdminClient
+    ) async throws(Problem) -> [PublishResult] {
+        var topics: Set<[UInt8]> = []
+        let indices = publishes.indices.prefix {
+            topics.insert(publishes[$0].message.topic).inserted
+        }
+        return try await client.map(Array(indices)) { index in
+            do throws(Problem) {
+                // A caller's key cannot contain the zero byte.
+                let key = batchKey + [0] + Array(String(index).utf8)
+                return try await publishOnce(publishes[index], key: key, client)
+            } catch {
+                return PublishResult(error)
+            }
+        }
+    }
+
+    /// Stores the message with its key, and waits until the fan-out is complete.
+    static func publishOnce(
+        _ publish: AdminPublish, key: [UInt8], _ client: AdminClient
+    ) async throws(Problem) -> PublishResult {
+        let target = AdminGateway.Target.any(BucketHash.hash(key))
+        let stored = try await client.data(
+            .publishOnce(publish, key: key, fingerprint: publish.message.fingerprint), target)
+        if stored == .keyed(.keyReused) {
+            throw Problem(
+                .unprocessableContent, "idempotencyKeyReused",
+                "the idempotency key belongs to a different message; use a new key for each message"
+            )
+        }
+        if stored == .keyed(.keysFull) {
+            throw Problem.quota("the tenant has too many recent idempotency keys; retry later")
+                .retryAfterOneSecond
+        }
+        var pause = Duration.milliseconds(1)
+        while true {
+            // The message is stored, so no failure from here on means that it had no effect.
+            let state = await client.ask(.data(.publishState(publish.tenant, key: key)), target)
+            if state == .data(.keyed(.complete)) {
+                return PublishResult(outcome: stored == .keyed(.stored) ? "accepted" : "duplicate")
+            }
+            if state == .data(.keyed(.queueFull)) {
+                throw Problem(ReasonCode.quotaExceeded, isRetained: false)
+            }
+            guard NIODeadline.now() < client.deadline, (try? await Task.sleep(for: pause)) != nil
+            else { throw Problem(.unknown) }
+            pause = min(pause * 2, AdminLimits.pollInterval)
+        }
+    }
+}
+
+private struct BatchBody: Decodable {
+    let messages: [PublishBody]
+    let idempotencyKey: String?
+
+    func publishes(_ request: AdminRequest) throws(Problem) -> [AdminPublish] {
+        var publishes: [AdminPublish] = []
+        for (index, message) in messages.enumerated() {
+            do throws(Problem) {
+                publishes.append(try AdminPublish(message, request))
+            } catch {
+                var problem = error
+                problem.detail = "messages[\(index)]: \(error.detail); nothing was published"
+                throw problem
+            }
+        }
+        return publishes
+    }
+}
+
+/// The outcome of one message, or its error.
+struct PublishResult: Encodable, Sendable {
+    fileprivate struct Failure: Encodable {
+        let status: Int
+        let code, detail: String
+    }
+
+    private var outcome: String?
+    fileprivate var error: Failure?
+
+    init(outcome: String) { self.outcome = outcome }
+
+    init(_ problem: Problem) {
+        error = Failure(status: problem.status.code, code: problem.code, detail: problem.detail)
+    }
+}
+
+private struct BatchResult: Encodable {
+    let results: [PublishResult]
+    let failed: Int
+}

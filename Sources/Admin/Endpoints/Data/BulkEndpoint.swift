@@ -1,0 +1,178 @@
+import Base
+import Broker
+import NIOCore
+import Policy
+
+/// Endpoints that disconnect many clients, and that expire a tenant's sessions or retained messages.
+///
+/// A request works for `DataLimits.bulkTime`. If work is left then, its response has a cursor with
+/// which the caller repeats it. Repeating any part of the work is harmless.
+enum BulkEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/disconnect", role: .operator, scope: .tenant, disconnect),
+        Route("POST", "/api/v1/expire/sessions", role: .operator, scope: .tenant, expireSessions),
+        Route("POST", "/api/v1/expire/retained", role: .operator, scope: .tenant, expireRetained),
+    ]
+
+    static func expireSessions(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let body = try request.decode(SessionExpiryBody.self)
+        let list = AdminList(tenant: try request.tenant(named: body.tenant))
+        return try await expire(list, body.cursor, request, "idle for \(body.idleSeconds) s") {
+            .expireSessions($0, idleSeconds: body.idleSeconds)
+        }
+    }
+
+    static func expireRetained(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let body = try request.decode(RetainedExpiryBody.self)
+        var list = AdminList(tenant: try request.tenant(named: body.tenant))
+        list.pattern = Array((body.filter ?? "#").utf8)
+        guard list.pattern.count <= UInt16.max else { throw Problem(.filterInvalid) }
+        let subject = "older than \(body.ageSeconds) s, filter \(list.pattern.text)"
+        return try await expire(list, body.cursor, request, subject) {
+            .expireRetained($0, ageSeconds: body.ageSeconds)
+        }
+    }
+
+    private static func expire(
+        _ list: AdminList, _ cursor: String?, _ request: AdminRequest, _ subject: String,
+        _ step: (AdminList) -> DataRequest
+    ) async throws(Problem) -> APIResponse {
+        var list = list
+        list.cursor = try PageCursor(cursor).inner
+        var total = 0
+        defer { request.audit.describe("expired \(total), \(subject)") }
+        let end = request.client.limit(DataLimits.bulkTime)
+        repeat {
+            guard case .removed(let count, let next) = try await request.client.data(step(list))
+            else { throw Problem(.unavailable) }
+            total += count
+            list.cursor = next
+        } while !list.cursor.isEmpty && NIODeadline.now() < end
+        return .json(BulkProgress(total, PageCursor(next: list.cursor)))
+    }
+
+    // MARK: Disconnect
+
+    static func disconnect(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let body = try request.decode(DisconnectBody.self)
+        var list = AdminList(tenant: try request.tenant(named: body.tenant))
+        try body.checkSelection()
+        let redirect = try body.redirect()
+        var total = 0
+        defer { request.audit.describe("disconnected \(total), \(body.selection)") }
+        let client = request.client
+        if let clientIDs = body.clientIDs {
+            let names = clientIDs.map {
+                AdminSessionName(tenant: list.tenant, clientID: Array($0.utf8))
+            }
+            let closed = try await client.map(names) { name throws(Problem) in
+                try await disconnect(name, redirect, client)
+            }
+            total = closed.count { $0 }
+            return .json(BulkProgress(total, nil))
+        }
+        try list.select(
+            prefix: body.prefix, user: body.user, address: body.address, node: body.node,
+            code: "memberInvalid")
+        var cursor: PageCursor? = try PageCursor(body.cursor)
+        let end = client.limit(DataLimits.bulkTime)
+        while let position = cursor, NIODeadline.now() < end {
+            list.cursor = position.inner
+            if let node = position.node,
+                case .data(.removed(let count, let next))? = try await client.askWorker(
+                    .data(.disconnectMatching(list, redirect)), of: node, cursor: list.cursor)
+            {
+                total += count
+                cursor = PageCursor(node: node, inner: next)
+                if !next.isEmpty { continue }
+            }
+            cursor = try await client.cursor(after: position.node, list.search)
+        }
+        return .json(BulkProgress(total, cursor))
+    }
+
+    /// Returns false if the client is not connected.
+    private static func disconnect(
+        _ name: AdminSessionName, _ redirect: AdminRedirect?, _ client: AdminClient
+    ) async throws(Problem) -> Bool {
+        var response = await client.ask(.session(name), .any(0))
+        if case .session(let session) = response {
+            guard let owner = session.owner else { return false }
+            let connection = AdminConnectionName(session: name, token: owner.token)
+            response = await client.ask(
+                .data(.disconnect(connection, redirect)), .address(owner.address))
+        }
+        guard case .refused(let refusal) = response else { return true }
+        guard refusal == .notFound || refusal == .moved else { throw Problem(refusal) }
+        return false
+    }
+}
+
+private struct SessionExpiryBody: Decodable {
+    let tenant, cursor: String?
+    let idleSeconds: UInt32
+}
+
+private struct RetainedExpiryBody: Decodable {
+    let tenant, filter, cursor: String?
+    let ageSeconds: UInt32
+}
+
+private struct DisconnectBody: Decodable {
+    let tenant, prefix, user, address, serverReference, cursor: String?
+    let clientIDs: [String]?
+    let node: UInt64?
+    let all, permanent: Bool?
+
+    /// The selected clients, for the audit event.
+    var selection: String {
+        if let clientIDs { return "client IDs " + clientIDs.prefix(20).joined(separator: " ") }
+        let conditions = [
+            prefix.map { "prefix \($0)" }, user.map { "user \($0)" },
+            address.map { "address \($0)" }, node.map { "node \($0)" },
+        ].compactMap { $0 }
+        return conditions.isEmpty ? "all" : conditions.joined(separator: ", ")
+    }
+
+    /// A forgotten or empty member must not select all clients of the tenant.
+    func checkSelection() throws(Problem) {
+        guard prefix != "" else { throw .member("prefix", "a text that is not empty") }
+        let hasConditions = prefix != nil || user != nil || address != nil || node != nil
+        guard [clientIDs != nil, hasConditions, all == true].count(where: { $0 }) == 1 else {
+            throw .badRequest(
+                "memberInvalid",
+                "select the clients in exactly one way: with 'clientIDs', with any of 'prefix', "
+                    + "'user', 'address' and 'node', or with 'all': true")
+        }
+        guard let clientIDs else { return }
+        guard clientIDs.count <= DataLimits.itemsMax,
+            clientIDs.allSatisfy({ $0.utf8.count <= UInt16.max })
+        else { throw .member("clientIDs", "a list of at most \(DataLimits.itemsMax) client IDs") }
+    }
+
+    func redirect() throws(Problem) -> AdminRedirect? {
+        guard let serverReference else {
+            guard permanent != true else { throw .missing("serverReference") }
+            return nil
+        }
+        guard
+            let redirect = AdminRedirect(isPermanent: permanent == true, reference: serverReference)
+        else { throw .member("serverReference", "at most 65,535 bytes without control characters") }
+        return redirect
+    }
+}
+
+private struct BulkProgress: Encodable {
+    let count: Int
+    let isComplete: Bool
+    let cursor: String?
+
+    init(_ count: Int, _ next: PageCursor?) {
+        self.count = count
+        isComplete = next == nil
+        cursor = next?.text
+    }
+}

@@ -1,0 +1,18 @@
+import Base
+
+/// The limits of searches and bulk changes.
+enum DataLimits {
+    /// The maximum number of messages in one batch, and of client IDs in one disconnect request.
+    static let itemsMax = 1_000
+    /// How many of their requests are in flight at once. With `AdminLimits.requestsMax` HTTP
+    /// requests, that stays below `NodeRequestLimits.openMax`.
+    static let concurrency = 12
+    /// The number of subscriptions after which a page of subscribers ends.
+    static let subscriptionsPerPage = 10_000
+    /// How long a bulk change starts further steps before it responds with a cursor.
+    static let bulkTime = Duration.seconds(5)
+    /// How long a batch starts further messages.
+    static let batchTime = Duration.seconds(10)
+    /// The maximum size of an idempotency key in bytes.
+    static let idempotencyKeyBytesMax = 128
+}

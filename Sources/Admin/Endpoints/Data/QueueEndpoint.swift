@@ -1,0 +1,121 @@
+import Base
+import Broker
+import MQTT
+
+/// Endpoints that list shared groups and show the messages in a queue.
+enum QueueEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/sessions/{clientID}/queue", role: .viewer, scope: .tenant, ofSession),
+        Route("GET", "/api/v1/groups", role: .viewer, scope: .tenant, groups),
+        Route("GET", "/api/v1/groups/{group}/queue", role: .viewer, scope: .tenant, ofGroup),
+    ]
+
+    private static func list(_ request: AdminRequest) throws(Problem) -> AdminList {
+        try request.allowQuery("tenant", "limit", "cursor")
+        var list = AdminList(tenant: try request.tenant())
+        list.pattern = Array((request.parameters.first ?? "").utf8)
+        list.limit = try request.limit()
+        list.cursor = try PageCursor(request.query("cursor")).inner
+        return list
+    }
+
+    static func groups(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        var list = try list(request)
+        var found: [AdminGroup] = []
+        for _ in 0..<AdminLimits.queriesPerPage {
+            guard
+                case .groups(let groups, let cursor) = try await request.client.data(.groups(list))
+            else { throw Problem(.unavailable) }
+            found += groups
+            list.limit -= groups.count
+            list.cursor = cursor
+            if cursor.isEmpty || list.limit <= 0 { break }
+        }
+        return .json(Page(found.map(GroupBody.init), cursor: PageCursor(next: list.cursor)))
+    }
+
+    static func ofSession(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        let list = try list(request)
+        let name = try SessionEndpoint.name(request)
+        let session = try await SessionEndpoint.find(name, request.client)
+        guard !session.isStored, let owner = session.owner else {
+            return try page(try await request.client.data(.storedQueue(list)))
+        }
+        let query = DataRequest.connectionQueue(list, token: owner.token)
+        return try page(try await request.client.data(query, .address(owner.address)))
+    }
+
+    static func ofGroup(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try page(try await request.client.data(.groupQueue(try list(request))))
+    }
+
+    private static func page(_ response: DataResponse) throws(Problem) -> APIResponse {
+        guard case .queue(let messages, let cursor) = response else { throw Problem(.unavailable) }
+        return .json(Page(messages.map(QueuedMessageBody.init), cursor: PageCursor(next: cursor)))
+    }
+}
+
+extension PageCursor {
+    /// The cursor for a list that is read from the ranges, or nil if no page follows.
+    init?(next inner: [UInt8]) {
+        guard !inner.isEmpty else { return nil }
+        self.init(inner: inner)
+    }
+}
+
+private struct GroupBody: Encodable {
+    let name, group, filter: String
+    let ordered: Bool
+    let members, onlineMembers, queuedMessages, queuedBytes, inFlight: Int
+
+    init(_ summary: AdminGroup) {
+        let parts = summary.name.split(
+            separator: UInt8(ascii: "/"), maxSplits: 2, omittingEmptySubsequences: false
+        ).map { Array($0).text }
+        name = summary.name.text
+        ordered = parts.first == "$oshare"
+        group = parts.dropFirst().first ?? ""
+        filter = parts.last ?? ""
+        members = summary.members
+        onlineMembers = summary.onlineMembers
+        queuedMessages = summary.queuedMessages
+        queuedBytes = summary.queuedBytes
+        inFlight = summary.leasedMessages
+    }
+}
+
+private struct QueuedMessageBody: Encodable {
+    let topic, publisher: String
+    let qos: UInt8
+    let retain, payloadTruncated: Bool
+    let publishedAt: UInt64
+    let expiresAt: UInt64?
+    let payloadBytes: Int
+    let payloadFormatIndicator: UInt8?
+    let contentType, responseTopic, correlationDataBase64: String?
+    let userProperties: [UserPropertyBody]?
+    /// Exactly one is set: `payload` if the returned bytes are UTF-8.
+    let payload, payloadBase64: String?
+
+    init(_ queued: AdminQueuedMessage) {
+        let (message, properties) = (queued.message, queued.message.properties)
+        topic = message.topic.text
+        publisher = message.publisher.text
+        qos = message.qos.rawValue
+        retain = message.retain
+        publishedAt = message.publishedAt
+        expiresAt = message.expirySeconds.map { message.publishedAt + UInt64($0) * 1_000 }
+        payloadBytes = queued.payloadBytes
+        payloadTruncated = message.payload.count < queued.payloadBytes
+        payloadFormatIndicator = properties.payloadFormat
+        contentType = properties.contentType?.text
+        responseTopic = properties.responseTopic?.text
+        correlationDataBase64 = properties.correlationData?.base64
+        let pairs = properties.userProperties.map {
+            UserPropertyBody(name: $0.name.text, value: $0.value.text)
+        }
+        userProperties = pairs.isEmpty ? nil : pairs
+        payload = String(validating: message.payload, as: UTF8.self)
+        payloadBase64 = payload == nil ? message.payload.base64 : nil
+    }
+}
