@@ -72,6 +72,7 @@ struct NodeRequestFormatTests {
             .changeRange(range, .split(near: nil, boundaryVersion: nil)),
             .changeRange(range, .transfer(to: NodeID(9))), .balancer, .pauseBalancer(true),
             .replicaCounts, .setVoters(.retain, 5),
+            .changeConfiguration([.delete(.user("ann", in: .standard), if: .revision(4))]),
         ]
     }
 
@@ -110,6 +111,9 @@ struct NodeRequestFormatTests {
         health.obstacles = ["a lease on the routes"]
         return [
             .refused(.notFound), .done, .published(.delivered),
+            .configurationChanged(.applied(revision: 7, existed: [true, false])),
+            .configurationChanged(.conflict(index: 1, revision: nil)),
+            .configurationChanged(.full(index: 2)),
             .published(.noMatchingSubscribers), .published(.refused(.quotaExceeded)),
             .retainedPage(
                 AdminRetainedPage(

@@ -92,6 +92,8 @@ package final class Rig {
         var clockLead: Int64 = 0
         /// The clock that the node's loops use after its wall clock has been stepped.
         var clock: SteadyClock?
+        /// The view of the node's current process.
+        var configuration = ConfigurationStore()
     }
 
     package private(set) var rigWorkers: [RigWorker] = []
@@ -228,6 +230,8 @@ package final class Rig {
         let stage = SnapshotStage(disk.store)
         let loop = RigConsensus(disk, stage, options, seed: random.next(), now: now)
         nodes[node].clock = nil
+        nodes[node].configuration = ConfigurationStore(tenants: options.tenants)
+        settings.configurationStore = nodes[node].configuration
         settings.node = disk.node
         settings.epoch = disk.epoch
         if !options.zones.isEmpty { settings.zone = options.zones[node % options.zones.count] }
@@ -274,6 +278,8 @@ package final class Rig {
     private func workers(of node: Int) -> Range<Int> {
         node * options.workers..<(node + 1) * options.workers
     }
+
+    func configuration(of node: Int) -> ConfigurationStore { nodes[node].configuration }
 
     func id(of node: Int) -> NodeID { disks[node].node }
 

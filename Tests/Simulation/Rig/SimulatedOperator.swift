@@ -3,8 +3,9 @@ import Broker
 import MQTT
 import Policy
 
-/// Simulates an operator. During faults it sends admin requests that query nodes, publish messages
-/// and disconnect clients. At the end it checks that every node can list every session.
+/// Simulates an operator. During faults it sends admin requests that query nodes, publish messages,
+/// change users and disconnect clients.
+/// At the end it checks that every node can list every session.
 package final class SimulatedOperator {
     private struct PendingRequest {
         var ticket: UInt64
@@ -23,11 +24,14 @@ package final class SimulatedOperator {
     private let admin: RigAdminClient
     private var pendingRequest: PendingRequest?
     private var published = 0
+    /// Nil on a single node, which may have no `system` range.
+    private let configuration: ConfigurationWorkload?
     package private(set) var responses = 0
 
-    package init(_ rig: Rig, _ admin: RigAdminClient) {
+    package init(_ rig: Rig, _ admin: RigAdminClient, seed: UInt64) {
         self.rig = rig
         self.admin = admin
+        configuration = rig.options.nodes > 1 ? ConfigurationWorkload(rig, admin, seed: seed) : nil
     }
 
     package var isSettled: Bool { pendingRequest == nil }
@@ -36,6 +40,7 @@ package final class SimulatedOperator {
         _ step: Int, _ actors: [SimulatedActor], isQuiet: Bool, _ random: inout SeededRandom,
         _ journal: inout Journal
     ) {
+        configuration?.act(step, isQuiet: isQuiet, &journal)
         if let pendingRequest {
             guard let response = admin.respond(pendingRequest.ticket, by: pendingRequest.worker)
             else {
@@ -123,6 +128,7 @@ package final class SimulatedOperator {
     /// and show them online.
     package func verify(_ clients: [(client: RigClient, isStored: Bool)], _ journal: inout Journal)
     {
+        configuration?.verify(&journal)
         let workers = rig.options.workers
         for node in 0..<rig.options.nodes {
             let stored = pages { list in

@@ -87,7 +87,7 @@ package final class SimulationRun {
         }
         rig = Rig(seed: seed, parts)
         admin = RigAdminClient(rig)
-        manager = SimulatedOperator(rig, admin)
+        manager = SimulatedOperator(rig, admin, seed: seed)
         expiry = ExpiryWorkload(rig, admin)
         for number in 0..<options.resubscribers {
             resubscribers.append(ResubscribingClient(rig, admin, "wanderer-\(number)"))
