@@ -56,6 +56,40 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^##@ / { print "\n" substr($$0, 5) } \
 		/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+##@ Installation and packages
+
+.PHONY: stage install uninstall dist deb packaging-test install-test
+PREFIX ?= /usr/local
+STAGE_SOURCES = Package.swift Sources CShims Perf Packaging Docs README.md CHANGELOG.md
+INSTALL_SCRIPT = PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" Packaging/install.sh
+
+stage: build ## link the programs without Swift's libraries, and assemble .build/stage
+	Packaging/link.sh .build/release .build/static
+	Packaging/stage.sh .build/static .build/stage
+
+# A current stage is not built again, so `sudo make install` needs no Swift on root's PATH.
+install: ## install the programs, manual pages and completions [PREFIX=/usr/local] [DESTDIR=dir]
+	@[ -d .build/stage ] && [ -z "$$(find $(STAGE_SOURCES) -newer .build/stage -print -quit)" ] || \
+		$(MAKE) stage
+	$(INSTALL_SCRIPT) .build/stage
+
+uninstall: ## remove what `make install` installed [PREFIX=/usr/local] [DESTDIR=dir]
+	$(INSTALL_SCRIPT) --uninstall
+
+dist: stage ## build a tarball in .build/dist that runs without Swift
+	Packaging/tarball.sh .build/stage .build/dist
+
+deb: stage ## build a Debian package in .build/dist
+	@Packaging/install-deps.sh --deb
+	Packaging/deb.sh .build/stage .build/dist
+
+packaging-test: dist deb ## as root: test the package, tarball, image and chart [FILTER=test_name.py]
+	Packaging/install-deps.sh --packaging
+	Tests/Packaging/run.sh $(FILTER)
+
+install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker
+	Tests/Packaging/install-from-clone.sh
+
 ##@ Further tests
 
 conformance: deps ## run the conformance tests on both pollers, with faults, on disk and on three nodes

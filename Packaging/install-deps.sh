@@ -7,8 +7,11 @@
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
+#   Packaging/install-deps.sh --deb      also what `make deb` needs
+#   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs, except Helm
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
+# Fails if Swift or a library is older than Docs/DEPLOYMENT.md allows, and warns about an old kernel.
 # Says nothing and changes nothing when everything is there.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -35,6 +38,8 @@ else
     [ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
     need_header argon2.h libargon2-dev
     need_header jemalloc/jemalloc.h libjemalloc-dev
+    need_header zlib.h zlib1g-dev
+    need_command strip binutils
     need_command mosquitto_pub mosquitto-clients
     need_command python3 python3
 fi
@@ -48,6 +53,18 @@ if [ "${1:-}" = "--examples" ]; then
     need_command openssl openssl
 fi
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
+[ "${1:-}" != "--deb" ] || need_command dpkg-shlibdeps dpkg-dev
+
+if [ "${1:-}" = "--packaging" ]; then
+    PATH="$PATH:/usr/sbin:/sbin"
+    need_command debootstrap debootstrap
+    need_command lintian lintian
+    need_command ip iproute2
+    need_command man man-db
+    need_command pgrep procps
+    need_command openssl openssl
+    python3 -c 'import yaml' 2>/dev/null || missing+=(python3-yaml)
+fi
 
 if [ "${1:-}" = "--clients" ]; then
     need_command mosquitto mosquitto
@@ -82,6 +99,33 @@ if ! command -v swift >/dev/null 2>&1; then
     exit 1
 fi
 
+is_older() { [ -n "$1" ] && ! printf '%s\n' "$2" "$1" | sort -C -V; } # version, minimum
+
+header_version() { # header, macro of the major version, macro of the minor version
+    local folder
+    for folder in /usr/local/include /usr/include /usr/include/"$(uname -m)"-linux-gnu; do
+        [ -e "$folder/$1" ] || continue
+        sed -nE "s/^# *define +($2|$3) +([0-9]+).*/\2/p" "$folder/$1" | paste -s -d .
+        return
+    done
+}
+
+need_version() { # name, version (empty if not installed), minimum
+    is_older "$2" "$3" || return 0
+    echo "Apus needs $1 $3 or newer, and this system has $2; see Docs/DEPLOYMENT.md" >&2
+    exit 1
+}
+
+check_versions() {
+    need_version Swift "$(swift --version 2>&1 | sed -nE 's/.*Swift version ([0-9.]+).*/\1/p')" 6.3
+    local openssl
+    openssl=$(header_version openssl/opensslv.h OPENSSL_VERSION_MAJOR OPENSSL_VERSION_MINOR)
+    # These macros first appeared in OpenSSL 3.
+    ! have_header openssl/opensslv.h || need_version OpenSSL "${openssl:-1.x}" 3.0
+    need_version RocksDB "$(header_version rocksdb/version.h ROCKSDB_MAJOR ROCKSDB_MINOR)" 7.8
+    check_liburing_version
+}
+
 check_liburing_version() {
     local header
     for header in /usr/local/include/liburing/io_uring.h /usr/include/liburing/io_uring.h; do
@@ -91,7 +135,10 @@ check_liburing_version() {
         exit 1
     done
 }
-[ "${1:-}" = "--lint" ] || check_liburing_version
+if [ "${1:-}" != "--lint" ] && is_older "$(uname -r)" 6.1; then
+    echo "note: Linux $(uname -r) is older than 6.1, so Apus will use epoll instead of io_uring" >&2
+fi
+[ "${1:-}" = "--lint" ] || check_versions
 [ ${#missing[@]} -gt 0 ] || exit 0
 
 echo "missing: ${missing[*]}"
@@ -113,4 +160,4 @@ install=(apt-get install -y --no-install-recommends "${missing[@]}")
 "${as_root[@]}" "${install[@]}" || {
     "${as_root[@]}" apt-get update && "${as_root[@]}" "${install[@]}"
 }
-[ "${1:-}" = "--lint" ] || check_liburing_version
+[ "${1:-}" = "--lint" ] || check_versions

@@ -1,0 +1,38 @@
+# Build from the root of the repository:
+#
+#   docker build -f Packaging/container/Dockerfile -t apus .
+
+FROM swift:6.3-bookworm AS build
+RUN apt-get update && apt-get install -y --no-install-recommends make
+WORKDIR /src
+COPY Packaging/install-deps.sh Packaging/
+# The script looks for this folder to decide whether RocksDB is needed.
+RUN mkdir -p CShims/CRocksDB && Packaging/install-deps.sh
+COPY . .
+# For sources without git history: the commit that `apus --version` names.
+ARG COMMIT
+RUN make stage
+
+FROM debian:bookworm-slim
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends \
+        ca-certificates libargon2-1 libjemalloc2 librocksdb7.8 libssl3 liburing2 \
+    && rm -rf /var/lib/apt/lists/* \
+    && groupadd --gid 10001 apus \
+    && useradd --uid 10001 --gid apus --home-dir /var/lib/apus --shell /usr/sbin/nologin apus \
+    && install -d -m 770 -o apus -g root /var/lib/apus
+COPY --from=build /src/.build/stage/bin /usr/local/bin
+COPY --from=build /src/.build/stage/share/doc /usr/local/share/doc
+COPY Packaging/container/apus.yaml /etc/apus/apus.yaml
+
+# The data is in a subdirectory, which the node creates and owns, whoever owns the volume.
+ENV APUS_DATA_DIRECTORY=/var/lib/apus/data
+ENV APUSCTL_URL=http://127.0.0.1:8092
+# Numeric, so that Kubernetes can verify runAsNonRoot.
+USER 10001:10001
+WORKDIR /var/lib/apus
+VOLUME /var/lib/apus
+EXPOSE 1883 8083 8091
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["apus", "health"]
+ENTRYPOINT ["apus"]
+CMD ["serve", "--config", "/etc/apus/apus.yaml"]

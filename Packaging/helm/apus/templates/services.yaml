@@ -1,0 +1,50 @@
+# MQTT clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "apus.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "apus.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  {{- if ne .Values.service.type "ClusterIP" }}
+  externalTrafficPolicy: {{ .Values.service.externalTrafficPolicy }}
+  {{- end }}
+  selector: {{- include "apus.selector" . | nindent 4 }}
+  ports:
+    {{- if .Values.service.plaintext }}
+    - {name: mqtt, port: 1883, targetPort: mqtt}
+    - {name: websocket, port: 8083, targetPort: websocket}
+    {{- end }}
+    {{- if .Values.secrets.tls }}
+    - {name: mqtts, port: 8883, targetPort: mqtts}
+    {{- end }}
+---
+# The HTTP API and the metrics.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "apus.name" . }}-api
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "apus.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "apus.selector" . | nindent 4 }}
+  ports:
+    - {name: http, port: 8091, targetPort: http}
+---
+# The DNS names of the pods. Nodes must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "apus.name" . }}-nodes
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "apus.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "apus.selector" . | nindent 4 }}
+  ports:
+    - {name: links, port: 7947, targetPort: links}

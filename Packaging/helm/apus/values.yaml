@@ -1,0 +1,100 @@
+# Docs/DEPLOYMENT.md describes installing, scaling and replacing a volume.
+
+# 3 or more nodes form a cluster. 1 is a single node for trials, which cannot be scaled up.
+# Before you lower the number, let the last pods leave the cluster.
+replicaCount: 3
+
+image:
+  # Build the image from Packaging/container/Dockerfile and push it to your registry.
+  repository: apus
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Any option of Docs/CONFIGURATION.md. A change restarts the pods one at a time.
+# The chart sets dataDirectory, cluster.nodes, cluster.join, cluster.keyFile and the listeners
+# tcp, ws, http, local, links and gossip. Add options to a listener as a map, for example
+#   listeners: {tcp: {proxyProtocol: true, trustedNetworks: [10.0.0.0/8]}}
+config:
+  # `auto` would start one loop for each CPU of the machine, unless the pod has a CPU limit.
+  loops: 2
+  pinLoops: false
+
+# Names of existing Secrets. A node reads them at its start and on SIGHUP.
+secrets:
+  # Entry `cluster.key`, at least 32 random bytes. If empty, the chart generates a key once and
+  # keeps it. Set it if you deploy with `helm template` or Argo CD, which would generate a new key
+  # every time.
+  clusterKey: ""
+  # Entry `passwords`, written by `apus passwd`. Enables password authentication.
+  passwords: ""
+  # Entry `api-keys`, written by `apus apikey`.
+  apiKeys: ""
+  # Entries `tls.crt` and `tls.key`. Enables MQTT over TLS on port 8883.
+  tls: ""
+
+# The content of the access rule file (authorisation.file). Without it, all topics are allowed.
+rules: ""
+
+# The Service for MQTT clients. The HTTP API has its own Service, which is never public.
+service:
+  type: ClusterIP
+  annotations: {}
+  # For the types LoadBalancer and NodePort. Local keeps the clients' addresses.
+  externalTrafficPolicy: Local
+  # Set to false to offer only TLS.
+  plaintext: true
+
+persistence:
+  size: 10Gi
+  # Empty selects the default storage class.
+  storageClass: ""
+
+# A node refuses new work before it reaches the memory limit.
+resources:
+  requests: {cpu: 500m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# `preferred` lets several pods share a machine if there are too few machines; `required` does not.
+antiAffinity: preferred
+
+zones:
+  # The node label over whose values the pods are spread. Empty disables spreading. If Kubernetes
+  # copies this label to the pods, Apus also uses it as cluster.zone.
+  topologyKey: topology.kubernetes.io/zone
+  whenUnsatisfiable: ScheduleAnyway
+
+disruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+# How long a terminating pod keeps serving, so that Services and load balancers can remove it.
+preStopSeconds: 5
+# More than preStopSeconds plus shutdown.drainTimeout (30 s) plus 10 s.
+terminationGracePeriodSeconds: 60
+# How long a restarted pod must be ready before a rolling update continues.
+minReadySeconds: 15
+
+clusterDomain: cluster.local
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

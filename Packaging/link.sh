@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# Links `apus` and `apus-perf` again from the objects of `make build`, with a static Swift runtime.
+# `swift build --static-swift-stdlib` would compile everything a second time.
+#
+#   Packaging/link.sh RELEASE_DIRECTORY OUTPUT_DIRECTORY
+#
+# COMMIT sets the commit that `apus --version` names, for sources without git history.
+set -euo pipefail
+release=${1:?usage: link.sh RELEASE_DIRECTORY OUTPUT_DIRECTORY}
+output=${2:?usage: link.sh RELEASE_DIRECTORY OUTPUT_DIRECTORY}
+repository=$(dirname "$0")/..
+
+commit=${COMMIT:-}
+if [ -z "$commit" ] && [ -e "$repository/.git" ]; then
+    commit=$(git -C "$repository" describe --always --abbrev=12 --exclude='*' --dirty)
+fi
+if [[ ! ${commit:=unknown} =~ ^[A-Za-z0-9._-]+$ ]]; then
+    echo "COMMIT='$commit' is invalid; use letters, digits, '.', '_' and '-'" >&2
+    exit 1
+fi
+
+mkdir -p "$output"
+echo "const char apus_build_commit[] = \"$commit\";" | clang -x c -fPIC -c -o "$output/commit.o" -
+
+# The objects were compiled for the shared runtime, so they do not name the private dependencies of
+# its static libraries.
+runtime=(-lCoreFoundation -l_FoundationICU -l_FoundationCShims -l_FoundationCollections
+    -lswiftSynchronization -lswift_RegexParser)
+
+link() { # product, further arguments
+    local product=$1 module=${1//-/_}
+    shift
+    # The tarball carries libraries in lib/apus. Unlike RUNPATH, RPATH also finds their dependencies.
+    swiftc -static-stdlib -use-ld=lld -emit-executable -module-name "$module" -o "$output/$product" \
+        "@$release/$product.product/Objects.LinkFileList" \
+        -Xlinker --defsym -Xlinker "main=${module}_main" -Xlinker --gc-sections \
+        -Xlinker --build-id=sha1 -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now \
+        -Xlinker --disable-new-dtags -Xlinker "-rpath=\$ORIGIN/../lib/apus" \
+        "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2
+}
+
+link apus "$output/commit.o" -Xlinker --export-dynamic-symbol=apus_build_commit \
+    -ljemalloc -lrocksdb -lz
+link apus-perf
+rm "$output/commit.o"

@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Assembles the tree that `make install`, the tarball, the package and the image all copy:
+# stripped programs, manual pages, shell completions, documentation and licences.
+#
+#   Packaging/stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY
+#
+# PROGRAM_DIRECTORY is the output of link.sh. CHECKOUTS is where the Swift packages' sources are.
+set -euo pipefail
+umask 022
+programs=${1:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
+target=${2:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
+repository=$(dirname "$0")/..
+checkouts=${CHECKOUTS:-$repository/.build/checkouts}
+
+# The tree appears under its name only when it is complete.
+stage=$target.new
+rm -rf "$stage"
+share=$stage/share
+mkdir -p "$stage/bin" "$share"/{man/man1,bash-completion/completions,zsh/site-functions} \
+    "$share"/{fish/vendor_completions.d,doc/apus/Docs,doc/apus/examples}
+
+for name in apus apus-perf; do
+    strip --remove-section=.comment -o "$stage/bin/$name" "$programs/$name"
+    chmod 755 "$stage/bin/$name"
+done
+version=$("$stage/bin/apus" --version)
+for name in apus apus-perf; do
+    program=$stage/bin/$name
+    "$program" --experimental-dump-help |
+        "$repository/Packaging/man_pages.py" "${version%% *}" "$share/man/man1"
+    "$program" --generate-completion-script bash >"$share/bash-completion/completions/$name"
+    "$program" --generate-completion-script zsh >"$share/zsh/site-functions/_$name"
+    "$program" --generate-completion-script fish >"$share/fish/vendor_completions.d/$name.fish"
+done
+# Completions are sourced, not executed.
+sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
+
+install -m 644 "$repository"/{README.md,CHANGELOG.md,LICENSE} "$share/doc/apus"
+install -m 644 "$repository"/Docs/*.md "$share/doc/apus/Docs"
+install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
+
+{
+    echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception), which"
+    echo "includes ICU (Unicode License), and code from the following Swift packages."
+    for notice in "$checkouts"/*/{LICENSE,NOTICE}*; do
+        [ -f "$notice" ] || continue
+        printf '\n===== %s =====\n\n' "${notice#"$checkouts"/}"
+        cat "$notice"
+    done
+} >"$share/doc/apus/THIRD-PARTY-NOTICES"
+
+rm -rf "$target"
+mv "$stage" "$target"

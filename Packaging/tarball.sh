@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# Packs a staged tree into a tarball, with the libraries whose versions differ between distributions.
+#
+#   Packaging/tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY
+set -euo pipefail
+umask 022
+stage=${1:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
+output=${2:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
+
+# These come from the user's system, so that they get its security updates.
+system_libraries='^(lib(c|m|dl|rt|util|pthread|gcc_s|stdc\+\+|z|ssl|crypto)\.so|/)'
+
+version=$("$stage/bin/apus" --version)
+name=apus-${version%% *}-linux-$(uname -m)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+tree=$work/$name
+cp -R "$stage" "$tree"
+install -m 755 "$(dirname "$0")/install.sh" "$tree"
+
+ldd "$stage"/bin/* | awk '$2 == "=>" { print $1, $3 }' | sort -u | while read -r soname path; do
+    [[ ! $soname =~ $system_libraries ]] || continue
+    install -D -m 644 "$path" "$tree/lib/apus/$soname"
+    if owner=$(dpkg -S "*/$(basename "$(realpath "$path")")" 2>/dev/null) &&
+        [ -f "/usr/share/doc/${owner%%:*}/copyright" ]; then
+        install -D -m 644 "/usr/share/doc/${owner%%:*}/copyright" \
+            "$tree/share/doc/apus/licenses/$soname.txt"
+    else
+        echo "warning: found no licence for $soname; add it before you distribute the tarball" >&2
+    fi
+done
+
+newest() { # prefix of symbol versions
+    objdump -p "$tree"/bin/* "$tree"/lib/apus/* | grep -oE "$1_[0-9.]+" | sort -V | tail -n 1 |
+        cut -d _ -f 2
+}
+cat >"$tree/README" <<END
+Apus $version
+
+Run it from this directory:   bin/apus serve
+Install it in /usr/local:     sudo ./install.sh      (PREFIX=DIR chooses another place)
+Remove it again:              sudo ./install.sh --uninstall
+
+The system must provide glibc $(newest GLIBC) or newer, libstdc++ with GLIBCXX_$(newest GLIBCXX),
+OpenSSL 3 and zlib. On Debian and Ubuntu: apt install libssl3 libstdc++6 zlib1g
+The other libraries are in lib/apus, which must stay beside bin.
+
+The manual starts at share/doc/apus/README.md.
+END
+
+mkdir -p "$output"
+tar --create --gzip --owner=0 --group=0 --numeric-owner --sort=name --directory "$work" \
+    --file "$output/$name.tar.gz" "$name"
+echo "$output/$name.tar.gz"

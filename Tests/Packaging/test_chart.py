@@ -1,0 +1,231 @@
+"""The Helm chart: its templates, and its pods as containers of the image on hosts with DNS names."""
+
+import base64
+import json
+import shutil
+import signal
+import unittest
+
+import yaml
+from image import built_image
+from sandbox import PACKAGING, STAGE, Network, new_directory, run, wait_until
+
+CHART = PACKAGING / "helm/apus"
+ANONYMOUS = {"config": {"authentication": {"anonymous": "everywhere"}}}
+
+
+def template(values, **options):
+    return run("helm", "template", "trial", CHART, "--namespace", "iot", "--values", "-",
+               input=json.dumps(values), **options)
+
+
+class Release:
+    """Does for the rendered objects what Kubernetes would do. Every new pod gets a new address."""
+
+    def __init__(self, test, values, secrets=None):
+        self.test, self.image, self.network = test, built_image(), Network()
+        self.objects = list(yaml.safe_load_all(template(values).stdout))
+        (self.stateful_set,) = self.of_kind("StatefulSet")
+        self.pod = self.stateful_set["spec"]["template"]["spec"]
+        (self.container,) = self.pod["containers"]
+        (headless,) = [service for service in self.of_kind("Service") if service["spec"].get("clusterIP") == "None"]
+        test.assertEqual(headless["metadata"]["name"], self.stateful_set["spec"]["serviceName"])
+        test.assertTrue(headless["spec"]["publishNotReadyAddresses"])
+        self.domain = f"{headless['metadata']['name']}.iot.svc.cluster.local"
+        self.files = self.project(secrets or {})
+        self.volumes, self.pods, self.hosts, self.addresses = {}, {}, {}, {}
+
+    def of_kind(self, kind):
+        return [entry for entry in self.objects if entry and entry["kind"] == kind]
+
+    def project(self, secrets):
+        for secret in self.of_kind("Secret"):
+            secrets[secret["metadata"]["name"]] = {k: base64.b64decode(v).decode() for k, v in secret["data"].items()}
+        maps = {entry["metadata"]["name"]: entry["data"] for entry in self.of_kind("ConfigMap")}
+        (volume,) = self.pod["volumes"]
+        files, directory = {}, new_directory()
+        for source in volume["projected"]["sources"]:
+            if secret := source.get("secret"):
+                files |= {item["path"]: secrets[secret["name"]][item["key"]] for item in secret["items"]}
+            else:
+                files |= maps[source["configMap"]["name"]]
+        for name, content in files.items():
+            (directory / name).write_text(content)
+            (directory / name).chmod(volume["projected"]["defaultMode"])
+            shutil.chown(directory / name, group=self.pod["securityContext"]["fsGroup"])
+        return directory
+
+    def name(self, ordinal):
+        return f"{self.stateful_set['metadata']['name']}-{ordinal}"
+
+    def publish_names(self):
+        records = {f"{self.name(ordinal)}.{self.domain}": [address] for ordinal, address in self.addresses.items()}
+        self.network.records = records | {self.domain: list(self.addresses.values())}
+
+    def start(self, *ordinals, updates_dns=True):
+        for ordinal in ordinals:
+            self.hosts[ordinal], self.addresses[ordinal] = self.network.add_host()
+            if updates_dns:
+                self.publish_names()
+            if ordinal not in self.volumes:
+                self.volumes[ordinal] = volume = new_directory()
+                (volume / "lost+found").mkdir(mode=0o700)
+                shutil.chown(volume, group=self.pod["securityContext"]["fsGroup"])
+                volume.chmod(0o2775)
+            fields = {"metadata.name": self.name(ordinal),
+                      "metadata.labels['topology.kubernetes.io/zone']": f"zone-{ordinal % 3}"}
+            environment = {entry["name"]: entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
+                           for entry in self.container["env"]}
+            sources = {"data": self.volumes[ordinal], "config": self.files}
+            mounts = {mount["mountPath"]: sources[mount["name"]] for mount in self.container["volumeMounts"]}
+            self.pods[ordinal] = self.image.start(
+                self.network, self.hosts[ordinal], mounts, environment, self.container["command"])
+            self.test.addCleanup(self.pods[ordinal].stop, signal.SIGKILL)
+
+    def delete(self, *ordinals, number=signal.SIGTERM):
+        """The pods' DNS records stay until the next `publish_names`, as in a cache."""
+        for ordinal in ordinals:
+            pod = self.pods.pop(ordinal)
+            status = pod.stop(number)
+            if number == signal.SIGTERM:
+                self.test.assertEqual(status, 0, pod.log)
+            self.network.remove_host(self.hosts.pop(ordinal))
+            del self.addresses[ordinal]
+
+    def wait_healthy(self, output="tolerates 1 failure"):
+        for ordinal, pod in self.pods.items():
+            pod.wait_for("apus", "health", "--url", f"{self.addresses[ordinal]}:8091")
+            pod.wait_for("apus", "ctl", "cluster", "status", output=output)
+
+    def members(self):
+        """The ID of each member, by its address."""
+        status = json.loads(self.pods[0].execute("apus", "ctl", "cluster", "status", "--json").stdout)
+        return {node["address"].split(":")[0]: node["id"] for node in status["nodes"]}
+
+
+@unittest.skipUnless(shutil.which("helm"), "helm is not on the PATH")
+class ChartTest(unittest.TestCase):
+    def test_chart_passes_lint_and_has_the_version_of_the_broker(self):
+        run("helm", "lint", "--strict", CHART)
+        version = run(STAGE / "bin/apus", "--version").stdout.split()[0]
+        self.assertEqual(yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"], version)
+
+    def test_unsafe_and_misspelled_values_are_refused(self):
+        for values, error in [
+            ({"replicaCount": 2}, "at least 3"),
+            ({"replicas": 5}, "replicas"),
+            ({"secrets": {"password": "users"}}, "password"),
+            ({"service": {"plaintext": False}}, "secrets.tls"),
+            ({"config": {"cluster": {"join": ["a:1"]}}}, "the chart sets"),
+        ]:
+            with self.subTest(values):
+                self.assertIn(error, template(values, check=False).stderr)
+
+    def test_cluster_survives_new_addresses_scaling_and_a_lost_volume(self):
+        release = Release(self, ANONYMOUS)
+        network, addresses = release.network, release.addresses
+        release.start(2, 0)
+        release.pods[0].wait_for("apus", "health", "--live")
+        self.assertEqual(release.pods[0].execute("apus", "health", check=False).returncode, 1)
+        release.start(1)
+        release.wait_healthy()
+        founders = set(release.members().values())
+        self.assertEqual(len(founders), 3)
+        network.subscribe(addresses[0], "meter")
+
+        def restart_all(message):
+            ordinals = sorted(release.pods)
+            network.publish(addresses[1], "meter", message)
+            release.delete(*ordinals, number=signal.SIGKILL)
+            release.start(*reversed(ordinals), updates_dns=False)
+            release.pods[0].wait_for("apus", "health", "--live")
+            release.publish_names()
+            release.wait_healthy()
+            network.expect(addresses[2], "meter", message)
+
+        restart_all("before all addresses changed")
+        self.assertEqual(set(release.members().values()), founders)
+
+        network.publish(addresses[1], "meter", "before the rolling update")
+        for ordinal in (2, 1, 0):
+            release.delete(ordinal)
+            release.start(ordinal)
+            release.wait_healthy()
+        network.expect(addresses[0], "meter", "before the rolling update")
+
+        release.start(3, 4)
+        release.wait_healthy()
+        restart_all("before five nodes moved")
+        self.assertEqual(len(release.members()), 5)
+
+        network.publish(addresses[4], "meter", "before a volume was lost")
+        lost = release.members()[addresses[1]]
+        release.delete(1, number=signal.SIGKILL)
+        del release.volumes[1]
+        release.start(1)
+        release.pods[1].wait_for("apus", "health")
+        release.pods[0].wait_for("apus", "ctl", "node", "evict", str(lost))
+        release.wait_healthy()
+        network.expect(addresses[1], "meter", "before a volume was lost")
+
+        leaving = release.members()[addresses[4]]
+        release.pods[0].execute("apus", "ctl", "node", "leave", str(leaving), "--wait")
+        release.delete(4, number=signal.SIGKILL)
+        release.wait_healthy()
+        self.assertEqual(set(release.members()), set(addresses.values()))
+
+    def test_two_empty_pods_join_only_after_the_survivor_is_recovered(self):
+        release = Release(self, ANONYMOUS)
+        release.start(0, 1, 2)
+        release.wait_healthy()
+        release.network.subscribe(release.addresses[0], "meter")
+        release.network.publish(release.addresses[0], "meter", "on every node")
+        lost = ",".join(str(release.members()[release.addresses[ordinal]]) for ordinal in (1, 2))
+        release.delete(1, 2, number=signal.SIGKILL)
+        del release.volumes[1], release.volumes[2]
+        survivor = release.pods[0]
+        wait_until(lambda: survivor.execute("apus", "health", check=False).returncode, "the survivor is not ready")
+        release.start(1, 2)
+        for ordinal in (1, 2):
+            pod = release.pods[ordinal]
+            wait_until(pod.process.poll, "an empty pod refuses to start", lambda pod=pod: pod.log)
+        survivor.wait_for("apus", "ctl", "cluster", "recover", "--lost", lost, "--accept-data-loss")
+        survivor.wait_for("apus", "health")
+        release.delete(1, 2, number=signal.SIGKILL)
+        release.start(1, 2)
+        release.wait_healthy()
+        release.network.expect(release.addresses[1], "meter", "on every node")
+
+    def test_five_new_pods_form_one_cluster(self):
+        release = Release(self, {"replicaCount": 5})
+        release.start(4, 3, 2, 1, 0)
+        release.wait_healthy()
+        self.assertEqual(set(release.members()), set(release.addresses.values()))
+
+    def test_single_node_uses_the_secrets_and_rules_and_refuses_a_second_pod(self):
+        files = new_directory()
+        run(STAGE / "bin/apus", "passwd", files / "passwords", "alice", input="secret\n")
+        key = run(STAGE / "bin/apus", "apikey", files / "api-keys", "operator").stdout.strip()
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=apus",
+            "-keyout", files / "tls.key", "-out", files / "tls.crt")
+        release = Release(self, {
+            "replicaCount": 1,
+            "secrets": {"passwords": "mine", "apiKeys": "mine", "tls": "mine"},
+            "service": {"plaintext": False},
+            "rules": "default deny\nallow connect\nallow publish,subscribe meter\n",
+            "config": {"limits": {"connections": 10000000}},
+        }, {"mine": {path.name: path.read_text() for path in files.iterdir()}})
+        release.start(0, 1)
+        self.assertEqual(release.pods[1].process.wait(30), 1)
+        network, node, address = release.network, release.pods[0], release.addresses[0]
+        node.wait_for("apus", "health")
+        login = ["-p", "8883", "--cafile", files / "tls.crt", "--insecure", "-u", "alice", "-P", "secret"]
+        network.subscribe(address, "meter", *login)
+        network.publish(address, "meter", "over TLS", *login)
+        network.expect(address, "meter", "over TLS", *login)
+        publish = ["mosquitto_pub", "-V", "5", "-q", "1", "-h", address, "-t", "other", "-n"]
+        self.assertIn("Not authorized", network.client(*publish, *login).stderr)
+        self.assertIn("refused", network.client(*publish, check=False).stderr)
+        status = ["apus", "ctl", "cluster", "status", "--url", f"{address}:8091"]
+        self.assertEqual(node.execute(*status, check=False).returncode, 4)
+        node.execute("env", f"APUSCTL_API_KEY={key}", *status)

@@ -1,0 +1,84 @@
+"""The Debian package, in a fresh Debian root without Swift. The test takes the place of systemd."""
+
+import re
+import shlex
+import shutil
+import signal
+import socket
+import unittest
+
+from sandbox import DIST, PATIENCE_SECONDS, Container, Network, Root, new_directory, run
+
+
+class PackageTest(unittest.TestCase):
+    def setUp(self):
+        (self.package,) = DIST.glob("apus_*.deb")
+
+    def test_lintian_reports_no_error(self):
+        run("lintian", "--allow-root", "--fail-on", "error", self.package)
+
+    def test_install_reinstall_remove_and_purge(self):
+        self.root, self.network = Root(), Network()
+        root, etc, data = self.root, self.root.path / "etc/apus", self.root.path / "var/lib/apus"
+        shutil.copy(self.package, root.path / "apus.deb")
+        root.shell("apt-get update; apt-get install -y --no-install-recommends /apus.deb")
+        self.assertTrue((root.path / "etc/systemd/system/multi-user.target.wants/apus.service").is_symlink())
+        root.shell("apt-get install -y --no-install-recommends mosquitto-clients systemd")
+        verified = root.shell("systemd-analyze verify --man=no /lib/systemd/system/apus.service")
+        self.assertEqual(verified.stdout + verified.stderr, "")
+
+        node = self.start_service()
+        node.execute("mosquitto_sub", "-i", "meter", "-c", "-q", "1", "-t", "a", "-E")
+        node.execute("mosquitto_pub", "-q", "1", "-t", "a", "-m", "kept")
+        self.assertEqual(node.execute("stat", "-c", "%U %a", "/var/lib/apus").stdout, "apus 700\n")
+
+        # Enable passwords as the comments in the configuration say.
+        root.shell("echo secret | apus passwd /etc/apus/passwords alice")
+        edited = re.sub(r"(?m)^#(authentication:|  order:|  passwordFile:)", r"\1", (etc / "apus.yaml").read_text())
+        (etc / "apus.yaml").write_text(edited)
+        for command in self.unit("ExecReload"):
+            node.execute(*shlex.split(command.replace("$MAINPID", "1")))
+        self.expect_notification("RELOADING=1")
+        self.expect_notification("READY=1")
+        self.assertNotEqual(node.execute("mosquitto_pub", "-t", "a", "-n", check=False).returncode, 0)
+        self.expect_notification("WATCHDOG=1")
+
+        root.shell("dpkg -i /apus.deb")
+        self.assertEqual(node.stop(), 0, node.log)
+        root.shell("dpkg --remove apus; dpkg -i /apus.deb")
+        self.assertEqual((etc / "apus.yaml").read_text(), edited)
+        node = self.start_service()
+        received = node.execute("mosquitto_sub", "-u", "alice", "-P", "secret", "-i", "meter", "-c", "-q", "1",
+                                "-t", "unused", "-C", "1", "-W", "30")
+        self.assertEqual(received.stdout, "kept\n")
+        node.stop()
+
+        root.shell("dpkg --purge apus")
+        self.assertEqual([path for path in (etc, data, root.path / "usr/bin/apus") if path.exists()], [])
+
+    def unit(self, name):
+        return re.findall(rf"(?m)^{name}=(.*)", (self.root.path / "lib/systemd/system/apus.service").read_text())
+
+    def start_service(self):
+        sockets = new_directory()
+        self.notifications = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.addCleanup(self.notifications.close)
+        self.notifications.bind(str(sockets / "notify"))
+        self.notifications.settimeout(PATIENCE_SECONDS)
+        (sockets / "notify").chmod(0o666)
+        state = "var/lib/" + self.unit("StateDirectory")[0]
+        node = Container(
+            self.root, self.network, self.network.add_host()[0], shlex.split(self.unit("ExecStart")[0]),
+            user=f"{self.unit('User')[0]}:{self.unit('Group')[0]}", directory=self.unit("WorkingDirectory")[0],
+            environment={"NOTIFY_SOCKET": "/run/test/notify", "WATCHDOG_USEC": "6000000"},
+            mounts={"/run/test": sockets, "/" + state: self.root.path / state})
+        self.addCleanup(node.stop, signal.SIGKILL)
+        node.wait_for("apus", "health")
+        self.expect_notification("READY=1")
+        return node
+
+    def expect_notification(self, line):
+        for _ in range(30):
+            if line in self.notifications.recv(4096).decode().splitlines():
+                return
+        self.fail(f"the node did not send {line}")

@@ -1,0 +1,53 @@
+"""The tarball and `make install`, with the manual pages and completions."""
+
+import os
+import signal
+import unittest
+
+from sandbox import DIST, REPOSITORY, STAGE, Container, Network, Root, new_directory, run
+
+
+class TarballTest(unittest.TestCase):
+    def test_tarball_installs_and_serves_with_only_the_libraries_that_it_names(self):
+        root, network = Root(os.environ.get("TARBALL_SUITE")), Network()
+        tarball = max(DIST.glob("apus-*.tar.gz"), key=lambda path: path.stat().st_mtime)
+        run("tar", "-xf", tarball, "-C", root.path / "tmp")
+        root.shell("apt-get update; apt-get install -y --no-install-recommends libssl3 libstdc++6 zlib1g")
+        root.shell("/tmp/apus-*/install.sh; rm -r /tmp/apus-*; apus-perf --help")
+        self.assertRegex(root.shell("apus --version").stdout, r"^\d+\.\d+\.\d+\S* \(commit [0-9a-f]{12}(-dirty)?\)\n$")
+        host, address = network.add_host()
+        command = ["apus", "serve", "--set", "listeners.tcp=:1883", "--set", "listeners.http=127.0.0.1:8091",
+                   "--set", "authentication.anonymous=everywhere"]
+        node = Container(root, network, host, command, user="1000:1000", environment={}, directory="/srv",
+                         mounts={"/srv": new_directory(owner=1000)})
+        self.addCleanup(node.stop, signal.SIGKILL)
+        node.wait_for("apus", "health")
+        network.subscribe(address, "meter")
+        network.publish(address, "meter", "hello")
+        network.expect(address, "meter", "hello")
+
+    def test_uninstall_removes_exactly_what_install_added(self):
+        target = new_directory() / "with space"
+        other = target / "opt/bin/other"
+        other.parent.mkdir(parents=True)
+        other.touch()
+        options = [f"DESTDIR={target}", "PREFIX=/opt"]
+        run("make", "-C", REPOSITORY, "install", *options)
+        run(target / "opt/bin/apus", "check")
+        self.assertTrue((target / "opt/share/man/man1/apus-serve.1").exists())
+        run("make", "-C", REPOSITORY, "uninstall", *options)
+        self.assertEqual([path for path in target.rglob("*") if path.is_file()], [other])
+        self.assertIn("not installed", run("make", "-C", REPOSITORY, "uninstall", *options, check=False).stderr)
+
+    def test_manual_pages_render_without_warnings_and_list_the_options(self):
+        pages = {path.stem: run("man", "--warnings", "--local-file", path, env=os.environ | {"LC_ALL": "C.UTF-8"})
+                 for path in (STAGE / "share/man/man1").iterdir()}
+        self.assertEqual({name: page.stderr for name, page in pages.items() if page.stderr}, {})
+        self.assertIn("--print-config", pages["apus-serve"].stdout)
+        self.assertIn("apus ctl node drain", pages["apus-ctl"].stdout)
+        self.assertIn("apus-perf-pair", pages["apus-perf"].stdout)
+
+    def test_bash_completes_a_subcommand(self):
+        script = 'source "$0"; COMP_WORDS=(apus se); COMP_CWORD=1; COMP_LINE="apus se"; _apus apus se apus; ' \
+                 'echo "${COMPREPLY[@]}"'
+        self.assertEqual(run("bash", "-c", script, STAGE / "share/bash-completion/completions/apus").stdout, "serve\n")
