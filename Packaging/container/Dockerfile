@@ -27,12 +27,11 @@ COPY Packaging/container/apus.yaml /etc/apus/apus.yaml
 
 # The data is in a subdirectory, which the node creates and owns, whoever owns the volume.
 ENV APUS_DATA_DIRECTORY=/var/lib/apus/data
-ENV APUSCTL_URL=http://127.0.0.1:8092
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001
 WORKDIR /var/lib/apus
 VOLUME /var/lib/apus
-EXPOSE 1883 8083 8091
+EXPOSE 1883 8083
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["apus", "health"]
 ENTRYPOINT ["apus"]
 CMD ["serve", "--config", "/etc/apus/apus.yaml"]

@@ -4,9 +4,7 @@
 listeners:
   tcp: ":1883"
   ws: ":8083"
-  # Health checks. The API and the metrics need an API key here.
-  http: ":8091"
-  # For the health check and `apus ctl` inside the container.
-  local: {kind: http, address: "127.0.0.1:8092"}
+  # For the health check and `apus ctl` inside the container. ":8091" needs admin.apiKeyFile.
+  http: 127.0.0.1:8091
 # Containers usually share their CPUs.
 pinLoops: false

@@ -14,6 +14,8 @@ x-node: &node
   environment:
     APUS_CLUSTER__NODES: apus1:7947,apus2:7947,apus3:7947
     APUS_CLUSTER__KEY_FILE: /run/cluster/cluster.key
+    APUS_ADMIN__API_KEY_FILE: /run/cluster/api-keys
+    APUS_LISTENERS__HTTP: 0.0.0.0:8091
     APUS_LISTENERS__LINKS: 0.0.0.0:7947
     APUS_LISTENERS__GOSSIP: 0.0.0.0:7946
     APUS_LISTENERS__TCP__PROXY_PROTOCOL: "true"
@@ -30,7 +32,7 @@ x-node: &node
   stop_grace_period: 60s
 
 services:
-  # Creates the cluster key on the first start, and exits.
+  # Creates the cluster key and an API key on the first start, and exits.
   key:
     image: apus
     pull_policy: build
@@ -39,8 +41,11 @@ services:
       dockerfile: Packaging/container/Dockerfile
     entrypoint:
       - sh
-      - -c
-      - umask 077; test -s cluster.key || head -c 32 /dev/urandom > cluster.key
+      - -ec
+      - |
+        umask 077
+        test -s cluster.key || head -c 32 /dev/urandom > cluster.key
+        test -s admin.key || apus apikey api-keys admin > admin.key
     healthcheck: {disable: true}
     volumes: [key:/var/lib/apus]
 

@@ -211,10 +211,10 @@ class Container:
         return [int(pid) for pid in found.stdout.split()]
 
     def execute(self, *command, **options):
-        if self.process.poll() is not None:
-            raise AssertionError(f"the container exited with {self.process.returncode}:\n{self.log}")
-        wait_until(self.first_process, "the container has started", lambda: self.log)
-        return run("nsenter", f"--target={self.first_process()[0]}", "--mount", "--net", "--pid",
+        while not (pids := self.first_process()):
+            if self.process.poll() is not None:
+                raise AssertionError(f"the container exited with {self.process.returncode}:\n{self.log}")
+        return run("nsenter", f"--target={pids[0]}", "--mount", "--net", "--pid",
                    *self.in_root(command), env=self.environment, **options)
 
     def wait_for(self, *command, output=""):

@@ -32,21 +32,23 @@ class Release:
         test.assertEqual(headless["metadata"]["name"], self.stateful_set["spec"]["serviceName"])
         test.assertTrue(headless["spec"]["publishNotReadyAddresses"])
         self.domain = f"{headless['metadata']['name']}.iot.svc.cluster.local"
-        self.files = self.project(secrets or {})
+        self.secrets = secrets or {}
+        for secret in self.of_kind("Secret"):
+            self.secrets[secret["metadata"]["name"]] = {
+                key: base64.b64decode(value).decode() for key, value in secret["data"].items()}
+        self.files = self.project()
         self.volumes, self.pods, self.hosts, self.addresses = {}, {}, {}, {}
 
     def of_kind(self, kind):
         return [entry for entry in self.objects if entry and entry["kind"] == kind]
 
-    def project(self, secrets):
-        for secret in self.of_kind("Secret"):
-            secrets[secret["metadata"]["name"]] = {k: base64.b64decode(v).decode() for k, v in secret["data"].items()}
+    def project(self):
         maps = {entry["metadata"]["name"]: entry["data"] for entry in self.of_kind("ConfigMap")}
         (volume,) = self.pod["volumes"]
         files, directory = {}, new_directory()
         for source in volume["projected"]["sources"]:
             if secret := source.get("secret"):
-                files |= {item["path"]: secrets[secret["name"]][item["key"]] for item in secret["items"]}
+                files |= {item["path"]: self.secrets[secret["name"]][item["key"]] for item in secret["items"]}
             else:
                 files |= maps[source["configMap"]["name"]]
         for name, content in files.items():
@@ -57,6 +59,15 @@ class Release:
 
     def name(self, ordinal):
         return f"{self.stateful_set['metadata']['name']}-{ordinal}"
+
+    def variable(self, entry, ordinal):
+        if "value" in entry:
+            return entry["value"]
+        if reference := entry["valueFrom"].get("secretKeyRef"):
+            return self.secrets[reference["name"]].get(reference["key"], "")
+        fields = {"metadata.name": self.name(ordinal),
+                  "metadata.labels['topology.kubernetes.io/zone']": f"zone-{ordinal % 3}"}
+        return fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
 
     def publish_names(self):
         records = {f"{self.name(ordinal)}.{self.domain}": [address] for ordinal, address in self.addresses.items()}
@@ -72,10 +83,7 @@ class Release:
                 (volume / "lost+found").mkdir(mode=0o700)
                 shutil.chown(volume, group=self.pod["securityContext"]["fsGroup"])
                 volume.chmod(0o2775)
-            fields = {"metadata.name": self.name(ordinal),
-                      "metadata.labels['topology.kubernetes.io/zone']": f"zone-{ordinal % 3}"}
-            environment = {entry["name"]: entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
-                           for entry in self.container["env"]}
+            environment = {entry["name"]: self.variable(entry, ordinal) for entry in self.container["env"]}
             sources = {"data": self.volumes[ordinal], "config": self.files}
             mounts = {mount["mountPath"]: sources[mount["name"]] for mount in self.container["volumeMounts"]}
             self.pods[ordinal] = self.image.start(

@@ -76,11 +76,11 @@ class ImageTest(unittest.TestCase):
         wait_until(lambda: "mqtt/apus1 is DOWN" in proxy_log.read_text(), "HAProxy notices", proxy_log.read_text)
         seen = len(proxy_log.read_text())
         restarted = start("apus1")
-        restarted.wait_for("apus", "ctl", "cluster", "status", output="tolerates 1 failure")
+        status = ["apus", "ctl", "cluster", "status", "--key-file", "/run/cluster/admin.key"]
+        restarted.wait_for(*status, output="tolerates 1 failure")
         wait_until(lambda: "mqtt/apus1 is UP" in proxy_log.read_text()[seen:], "HAProxy uses the new address",
                    proxy_log.read_text)
-        status = json.loads(restarted.execute("apus", "ctl", "cluster", "status", "--json").stdout)
-        self.assertEqual(len(status["nodes"]), 3)
+        self.assertEqual(len(json.loads(restarted.execute(*status, "--json").stdout)["nodes"]), 3)
 
     def start_haproxy(self, network, address):
         host, _ = network.add_host(address)

@@ -28,8 +28,8 @@ class PackageTest(unittest.TestCase):
         self.assertEqual(verified.stdout + verified.stderr, "")
 
         node = self.start_service()
-        node.execute("mosquitto_sub", "-i", "meter", "-c", "-q", "1", "-t", "a", "-E")
-        node.execute("mosquitto_pub", "-q", "1", "-t", "a", "-m", "kept")
+        node.execute("mosquitto_pub", "-q", "1", "-t", "b", "-r", "-m", "hello")
+        self.assertEqual(node.execute("mosquitto_sub", "-t", "b", "-C", "1", "-W", "30").stdout, "hello\n")
         self.assertEqual(node.execute("stat", "-c", "%U %a", "/var/lib/apus").stdout, "apus 700\n")
 
         # Enable passwords as the comments in the configuration say.
@@ -42,14 +42,16 @@ class PackageTest(unittest.TestCase):
         self.expect_notification("READY=1")
         self.assertNotEqual(node.execute("mosquitto_pub", "-t", "a", "-n", check=False).returncode, 0)
         self.expect_notification("WATCHDOG=1")
+        login = ["-u", "alice", "-P", "secret", "-q", "1"]
+        node.execute("mosquitto_sub", *login, "-i", "meter", "-c", "-t", "a", "-E")
+        node.execute("mosquitto_pub", *login, "-t", "a", "-m", "kept")
 
         root.shell("dpkg -i /apus.deb")
         self.assertEqual(node.stop(), 0, node.log)
         root.shell("dpkg --remove apus; dpkg -i /apus.deb")
         self.assertEqual((etc / "apus.yaml").read_text(), edited)
         node = self.start_service()
-        received = node.execute("mosquitto_sub", "-u", "alice", "-P", "secret", "-i", "meter", "-c", "-q", "1",
-                                "-t", "unused", "-C", "1", "-W", "30")
+        received = node.execute("mosquitto_sub", *login, "-i", "meter", "-c", "-t", "unused", "-C", "1", "-W", "30")
         self.assertEqual(received.stdout, "kept\n")
         node.stop()
 

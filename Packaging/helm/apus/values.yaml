@@ -13,8 +13,8 @@ image:
 imagePullSecrets: []
 
 # Any option of Docs/CONFIGURATION.md. A change restarts the pods one at a time.
-# The chart sets dataDirectory, cluster.nodes, cluster.join, cluster.keyFile and the listeners
-# tcp, ws, http, local, links and gossip. Add options to a listener as a map, for example
+# The chart sets dataDirectory, cluster.nodes, cluster.join, the key files and the listeners
+# tcp, ws, http, links and gossip. Add options to a listener as a map, for example
 #   listeners: {tcp: {proxyProtocol: true, trustedNetworks: [10.0.0.0/8]}}
 config:
   # `auto` would start one loop for each CPU of the machine, unless the pod has a CPU limit.
@@ -29,7 +29,8 @@ secrets:
   clusterKey: ""
   # Entry `passwords`, written by `apus passwd`. Enables password authentication.
   passwords: ""
-  # Entry `api-keys`, written by `apus apikey`.
+  # Entry `api-keys`, written by `apus apikey`, and optionally `admin.key`, the key that `apus ctl`
+  # uses inside the pods. If empty, the chart generates an administrator's key in the same way.
   apiKeys: ""
   # Entries `tls.crt` and `tls.key`. Enables MQTT over TLS on port 8883.
   tls: ""

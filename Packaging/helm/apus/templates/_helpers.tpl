@@ -25,16 +25,19 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.secrets.clusterKey | default (printf "%s-cluster-key" (include "apus.name" .)) }}
 {{- end }}
 
+{{- define "apus.apiKeysSecret" -}}
+{{ .Values.secrets.apiKeys | default (printf "%s-api-keys" (include "apus.name" .)) }}
+{{- end }}
+
 {{/* apus.yaml: the chart's options, merged with .Values.config. */}}
 {{- define "apus.config" -}}
 {{- $listeners := dict
       "tcp" (dict "address" ":1883")
       "ws" (dict "address" ":8083")
       "http" (dict "address" ":8091")
-      "local" (dict "kind" "http" "address" "127.0.0.1:8092")
       "links" (dict "address" ":7947")
       "gossip" (dict "address" ":7946") }}
-{{- $config := dict "listeners" $listeners "cluster" (dict "keyFile" "/etc/apus/cluster.key") }}
+{{- $config := dict "listeners" $listeners "cluster" (dict "keyFile" "/etc/apus/cluster.key") "admin" (dict "apiKeyFile" "/etc/apus/api-keys") }}
 {{- if .Values.secrets.tls }}
 {{- $_ := set $listeners "tls" (dict "address" ":8883" "certificates" (list "/etc/apus/tls.crt") "keys" (list "/etc/apus/tls.key")) }}
 {{- end }}
@@ -43,9 +46,6 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- if .Values.secrets.passwords }}
 {{- $_ := set $config "authentication" (dict "order" (list "password") "passwordFile" "/etc/apus/passwords") }}
-{{- end }}
-{{- if .Values.secrets.apiKeys }}
-{{- $_ := set $config "admin" (dict "apiKeyFile" "/etc/apus/api-keys") }}
 {{- end }}
 {{- if .Values.rules }}
 {{- $_ := set $config "authorisation" (dict "file" "/etc/apus/rules") }}
@@ -64,6 +64,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $cluster := .Values.config.cluster | default dict }}
 {{- if or $cluster.nodes $cluster.join .Values.config.dataDirectory }}
 {{- fail "the chart sets cluster.nodes, cluster.join and dataDirectory; remove them from config" }}
+{{- end }}
+{{- if hasKey (.Values.config.listeners | default dict) "http" }}
+{{- fail "the probes use listeners.http; for TLS or a proxy, add another listener with kind: http" }}
 {{- end }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "apus.name" .) }}
 {{- $mode := dig "metadata" "annotations" "apus/mode" "" $running }}

@@ -75,6 +75,10 @@ spec:
             - name: POD_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}
             {{- end }}
+            # For `kubectl exec POD -- apus ctl`.
+            - name: APUSCTL_API_KEY
+              valueFrom:
+                secretKeyRef: {name: {{ include "apus.apiKeysSecret" . | quote }}, key: admin.key, optional: true}
             - {name: NODES_DOMAIN, value: {{ include "apus.domain" . | quote }}}
             - {name: CHART_MODE, value: {{ include "apus.mode" . }}}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -122,11 +126,11 @@ spec:
               - secret:
                   name: {{ include "apus.clusterKeySecret" . | quote }}
                   items: [{key: cluster.key, path: cluster.key}]
+              - secret:
+                  name: {{ include "apus.apiKeysSecret" . | quote }}
+                  items: [{key: api-keys, path: api-keys}]
               {{- with .Values.secrets.passwords }}
               - secret: {name: {{ quote . }}, items: [{key: passwords, path: passwords}]}
-              {{- end }}
-              {{- with .Values.secrets.apiKeys }}
-              - secret: {name: {{ quote . }}, items: [{key: api-keys, path: api-keys}]}
               {{- end }}
               {{- with .Values.secrets.tls }}
               - secret:
