@@ -138,7 +138,10 @@ class BifroMQTests(harness.ClusterTest):
         self.expect(200, "CLEARED", "POST", "/retain", topic="lamp", qos=1)
         harness.wait_until(lambda: self.retained() == [])
         self.expect(200, "OK", "POST", "/pub", b"live", topic="lamp", qos=1)
-        self.assertEqual(early.receive().payload, b"live")
+        # The search for retained messages continues after SUBACK, and may find the first message.
+        while (message := early.receive()).retain:
+            pass
+        self.assertEqual(message.payload, b"live")
 
     def test_client_with_the_id_of_the_retain_publisher_is_delivered(self):
         reader = self.client("reader")
@@ -280,7 +283,8 @@ class BifroMQTests(harness.ClusterTest):
 
         self.leave("site/away")
         clean = self.client("clean", user="team/bob")
-        inboxes = [{"inbox_id": "alice/site/away", "subbroker_id": 1}, {"inbox_id": "team/bob/clean", "subbroker_id": 0}]
+        inboxes = [
+            {"inbox_id": "alice/site/away", "subbroker_id": 1}, {"inbox_id": "team/bob/clean", "subbroker_id": 0}]
         for inbox in inboxes:
             self.assertEqual(subscribe(200, **inbox).headers["sub_qos"], "2")
             self.assertEqual(subscribe(403, topic_filter="#/a", **inbox).headers["sub_qos"], "128")
@@ -386,7 +390,8 @@ class BifroMQTests(harness.ClusterTest):
                     is_allowed = ROLES.index(role) >= ROLES.index(needed)
                     self.assertIn(status(method, path, key), [200, 400, 501] if is_allowed else [403])
                 self.assertEqual(status(method, path, self.tenant_key, "foreign"), 403)
-                self.assertEqual(status(method, path, self.tenant_key), 400 if (method, path) in TENANT_ENDPOINTS else 403)
+                is_of_tenant = (method, path) in TENANT_ENDPOINTS
+                self.assertEqual(status(method, path, self.tenant_key), 400 if is_of_tenant else 403)
 
     def test_foreign_tenant_is_refused_in_version_2(self):
         self.leave("away")
