@@ -59,6 +59,7 @@ class KeyFileTests(harness.ClusterTest):
                 write("keys.json", json.dumps({"keys": [web_key(P521, "ES512", "large")]}))],
             "authentication.jwt.audience": "apus",
             "authentication.jwt.issuer": "idp",
+            "tenantDefaults.QueueQoS0Offline": True,
             "authorisation.file": write("rules", "deny publish,subscribe plant/secret/#\ndefault allow\n"),
         }
 
@@ -159,7 +160,7 @@ class KeyFileTests(harness.ClusterTest):
         self.node.kill()
         self.node.start()
         reader = self.connect(self.node, "reader", clean=False)
-        self.assertEqual(reader.receive(60).topic, "wills/open")
+        self.assertEqual(reader.receive().topic, "wills/open")
         self.assertEqual(reader.pending(), [])
 
     def test_a_new_secret_disconnects_only_the_clients_of_the_old_one(self):
