@@ -18,7 +18,7 @@ extension AdminRequest {
         guard configurationStore.isCurrent else {
             throw Problem(
                 .serviceUnavailable, "starting",
-                "the node has not loaded the cluster's configuration yet; retry, or use another node"
+                "the node has not loaded the cluster's configuration; retry or use another node"
             ).retryAfterOneSecond
         }
         return configurationStore.snapshot

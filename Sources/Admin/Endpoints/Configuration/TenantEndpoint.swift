@@ -107,7 +107,7 @@ enum TenantEndpoint {
             } else if try !isBehind(wanted, request) || attempt == patchAttemptsMax {
                 throw .conditionFailed("tenant '\(name)'")
             }
-            let pause = Int.random(in: 1...patchPauseMilliseconds * attempt)
+            let pause = 1 + SecureRandom.uint64() % UInt64(patchPauseMilliseconds * attempt)
             try? await Task.sleep(for: .milliseconds(pause))
         }
         throw Problem(
@@ -181,8 +181,9 @@ enum TenantEndpoint {
         guard purges else {
             throw Problem(
                 .conflict, "tenantNotEmpty",
-                "tenant '\(name)' has \(view.users) users, \(view.keys) keys, \(view.bans) bans and "
-                    + "\(view.hasRules ? "its own" : "no") rules; add purge=true to delete them too"
+                "tenant '\(name)' has \(view.users) users, \(view.keys) keys, \(view.bans) bans "
+                    + "and \(view.hasRules ? "its own" : "no") rules; add purge=true to delete "
+                    + "them too"
             )
         }
         let holds =

@@ -78,7 +78,7 @@ package struct EventTopicQueue: Sendable {
         if lanes[id]?.events.isEmpty == true { lanes[id] = nil } else { ready.append(id) }
     }
 
-    /// Pauses a lane until `resume`. Returns false if its event was removed after too many attempts.
+    /// Pauses a lane until `resume`. Returns false if its event was removed after `attemptsMax`.
     package mutating func retry(_ id: LaneID) -> Bool {
         lanes[id]?.failures += 1
         guard let failures = lanes[id]?.failures, failures < Self.attemptsMax else {
