@@ -1,9 +1,10 @@
 import ApusKit
+import Foundation
 import Synchronization
 import TestKit
 import Testing
 
-@Suite("Extension points", .serialized)
+@Suite("Extension points")
 struct ExtensionTests {
     /// Responds later. Knows every user but "stranger".
     struct Directory: Authenticator {
@@ -11,7 +12,9 @@ struct ExtensionTests {
             _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
         ) -> AuthenticationResult? {
             guard let user = request.username, user != "stranger" else { return .notMine }
-            Task { completion(.accepted(Principal(tenant: .standard, user: user))) }
+            Thread.detachNewThread {
+                completion(.accepted(Principal(tenant: .standard, user: user)))
+            }
             return nil
         }
     }
@@ -28,7 +31,7 @@ struct ExtensionTests {
             _ completion: @escaping AccessCompletion
         ) -> AccessVerdict? {
             let isDenied = epoch > 0 || action == .publish(topic: "private", qos: 1, retain: false)
-            Task {
+            Thread.detachNewThread {
                 completion(isDenied ? .denied(reason: "no") : .allowed(needsDeliveryCheck: false))
             }
             return nil

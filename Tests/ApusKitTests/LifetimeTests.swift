@@ -2,7 +2,7 @@ import ApusKit
 import TestKit
 import Testing
 
-@Suite("Starting, publishing and stopping", .serialized)
+@Suite("Starting, publishing and stopping")
 struct LifetimeTests {
     @Test("a published message reaches a subscriber, and stop disconnects it")
     func publish() async throws {

@@ -48,7 +48,7 @@ class CtlTests(harness.ClusterTest):
         client = self.connect(self.node, name, clean=False)
         self.ctl("subscriptions", "add", name, "commands/+")
         self.assertEqual(self.column("clientID", "clients", "list", "--topic", "commands/stop"), [name])
-        self.assertEqual(self.column("filter", "subscriptions", "list", "--topic", "commands/stop"), ["commands/+"])
+        self.assertEqual(self.column("clientID", "subscriptions", "list", "--topic", "commands/stop"), [name])
         self.assertIn("pump/7 ?#%\\u{202E}", self.ctl("subscriptions", "list", "--filter", "commands/+"))
         self.assertIn(name, self.column("clientID", "clients", "list", "--online", "--address", "127.0.0.1"))
         self.assertIn("commands/+", self.ctl("clients", "show", name))

@@ -45,7 +45,7 @@ struct ClientsCommand: ParsableCommand {
                 [
                     "CLIENT": "clientID", "USER": "user", "ONLINE": "online",
                     "PERSISTENT": "stored", "SUBSCRIPTIONS": "subscriptionCount",
-                    "QUEUED": "queuedMessages", "EXPIRES": "expiresAt",
+                    "QUEUED": "queuedMessages", "NODE": "node", "EXPIRES": "expiresAt",
                 ])
         }
     }

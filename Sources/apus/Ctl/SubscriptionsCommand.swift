@@ -10,7 +10,8 @@ struct SubscriptionsCommand: ParsableCommand {
 
     /// `apus ctl subscriptions list`.
     struct List: CtlSubcommand {
-        static let configuration = CommandConfiguration(abstract: "List a tenant's subscriptions.")
+        static let configuration = CommandConfiguration(
+            abstract: "List a tenant's subscriptions.", discussion: "--limit counts sessions.")
 
         @Option(help: "Only those that match this topic.") var topic: String?
         @Option(help: "Only those with exactly this topic filter.") var filter: String?
@@ -19,10 +20,15 @@ struct SubscriptionsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let path = APIPath("subscriptions").with(["topic": topic, "filter": filter])
-            return try page.list(
-                client, tenant.add(to: path),
-                ["CLIENT": "clientID", "ONLINE": "online", "QOS": "qos", "FILTER": "filter"])
+            let path = APIPath("subscribers").with(["topic": topic, "filter": filter])
+            let report = try page.list(client, tenant.add(to: path), [:])
+            let rows = try report.json.items("items").flatMap { session in
+                (session["subscriptions"]?.list ?? []).map {
+                    ["clientID", "online"].map(session.cell) + ["qos", "filter"].map($0.cell)
+                }
+            }
+            let table = CtlReport.table([["CLIENT", "ONLINE", "QOS", "FILTER"]] + rows)
+            return CtlReport(json: report.json, text: table, notes: report.notes)
         }
     }
 
