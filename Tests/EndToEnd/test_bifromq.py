@@ -329,7 +329,7 @@ class BifroMQTests(harness.ClusterTest):
             self.assertEqual(sorted(stores[0]), ["address", "attributes", "hostId", "id", "port"])
             ranges = self.get("/store/ranges", store_name=name, store_id=stores[0]["id"])
             self.assertEqual((ranges[0]["boundary"]["startKey"], ranges[-1]["boundary"]["endKey"]), (None, None))
-            for one, following in zip(ranges, ranges[1:]):
+            for one, following in zip(ranges, ranges[1:], strict=False):
                 self.assertEqual(one["boundary"]["endKey"], following["boundary"]["startKey"])
                 self.assertEqual(sorted(one), ["boundary", "clusterConfig", "id", "role", "state", "ver"])
                 self.assertRegex(one["id"], r"^0_\d+$")

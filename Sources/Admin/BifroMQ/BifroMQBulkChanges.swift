@@ -54,18 +54,31 @@ enum BifroMQBulkChanges {
     ) async throws {
         var list = AdminList(tenant: tenant)
         list.search.user = user.map { Array($0.utf8) }
+        let nodes = try await BifroMQTopology.nodes(request).map(\.node)
         // A node that does not respond must not keep the clients of the others connected.
-        let nodes = try await BifroMQTopology.nodes(request)
-        for node in nodes.filter(\.isReachable) + nodes.filter({ !$0.isReachable }) {
-            do {
-                try await repeatRequest(list, request, errors: [:]) { list in
-                    let worker = AdminWorkerCursor(list.cursor)?.worker ?? WorkerIndex(0)
-                    let address = WorkerAddress(node: node.node, worker: worker)
-                    return (.disconnectMatching(list, redirect), .address(address))
+        let unfinished = await withTaskGroup(of: NodeID?.self) { [list] group in
+            for node in nodes {
+                group.addTask {
+                    (try? await disconnect(list, on: node, redirect, request)) == nil ? node : nil
                 }
-            } catch let error as BifroMQError {
-                throw BifroMQError(.internalServerError, error.detail)
             }
+            return await group.compactMap { $0 }.reduce(into: [NodeID]()) { $0.append($1) }
+        }
+        guard unfinished.isEmpty else {
+            let names = unfinished.sorted().map(BifroMQTopology.text).joined(separator: ", ")
+            throw BifroMQError(
+                .internalServerError,
+                "clients may still be connected to the nodes \(names); repeat the request")
+        }
+    }
+
+    private static func disconnect(
+        _ list: AdminList, on node: NodeID, _ redirect: AdminRedirect?, _ request: BifroMQRequest
+    ) async throws {
+        try await repeatRequest(list, request, errors: [:]) { list in
+            let worker = AdminWorkerCursor(list.cursor)?.worker ?? WorkerIndex(0)
+            let address = WorkerAddress(node: node, worker: worker)
+            return (.disconnectMatching(list, redirect), .address(address))
         }
     }
 

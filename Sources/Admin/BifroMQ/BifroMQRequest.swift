@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Foundation
 import HTTPTypes
 import Policy
 
@@ -22,9 +23,10 @@ struct BifroMQRequest: Sendable {
 
     var client: AdminClient { base.client }
 
-    /// The value of `req_id`. A missing or invalid one is replaced, as in BifroMQ.
+    /// The value of `req_id`. A missing or invalid one is replaced by the time, as in BifroMQ.
     var id: Int64 {
-        values("req_id").first.flatMap { Int64($0) } ?? .random(in: 0 ... .max)
+        values("req_id").first.flatMap { Int64($0) }
+            ?? Int64(Date.now.timeIntervalSince1970 * 1_000_000)
     }
 
     // MARK: Headers
