@@ -159,6 +159,12 @@ class QueryTests(harness.ClusterTest):
         self.assertEqual(self.batch(messages, 2, idempotencyKey="b"), ["duplicate"] * 3 + ["accepted"] * 2)
         self.assertEqual([item["payload"] for item in self.items("/sessions/reader/queue")], ["once", *"01234"])
 
+    def test_a_repeated_key_reports_the_full_queue_again(self):
+        self.node.api("PUT", f"/tenants/{self.tenant}", {"settings": {"SessionInboxSize": 1}})
+        self.offline("reader", "orders")
+        statuses = [self.node.api("PUT", f"/messages/{key}", self.message("orders")).status for key in "abb"]
+        self.assertEqual(statuses, [200, 429, 429])
+
     def test_only_the_selected_clients_are_disconnected(self):
         bobs = [self.client(node, f"bob-{node}", user="bob", clean=node != 1) for node in range(3)]
         named, last = self.client(0, "named"), self.client(2, "last")

@@ -81,8 +81,8 @@ enum BatchEndpoint {
         }
     }
 
-    /// Publishes the first messages, up to the first repeated topic, concurrently. Their keys lead to
-    /// different outboxes, so the messages of one topic stay in order only one after the other.
+    /// Publishes the first messages, up to the first repeated topic, concurrently. Each key selects
+    /// its own outbox, so two concurrent messages on one topic could be reordered.
     private static func publishOnce(
         _ publishes: ArraySlice<AdminPublish>, batchKey: [UInt8], _ client: AdminClient
     ) async throws(Problem) -> [PublishResult] {

@@ -3,7 +3,7 @@ import Broker
 import NIOCore
 import Policy
 
-/// Endpoints that disconnect many clients, and that expire a tenant's sessions or retained messages.
+/// Endpoints that disconnect many clients, or expire a tenant's sessions or retained messages.
 ///
 /// A request works for `DataLimits.bulkTime`. If work is left then, its response has a cursor with
 /// which the caller repeats it. Repeating any part of the work is harmless.

@@ -60,7 +60,7 @@ extension InboxMachine {
         }
     }
 
-    /// Selects paged entries. Their sizes are not in memory, so a page of the index bounds the read.
+    /// Selects paged entries. Their sizes are not in memory, so an index page bounds the read.
     private func select(
         _ paged: PagedEntries, of index: Int32, from start: UInt64, limit: Int,
         _ page: inout EntryPage, _ peek: inout PendingPeek
