@@ -86,10 +86,8 @@ class ImageTest(unittest.TestCase):
         host, _ = network.add_host(address)
         path = new_directory() / "log"
         script = f"mount --bind {network.resolver} /etc/resolv.conf && exec haproxy -db -f \"$0\""
+        configuration = PACKAGING / "container/haproxy.cfg"
         with path.open("w") as log:
-            # The proxy's limit of connections would need more descriptors than some machines allow.
-            configuration = path.with_name("haproxy.cfg")
-            configuration.write_text((PACKAGING / "container/haproxy.cfg").read_text() + "global\n    maxconn 100\n")
             proxy = subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/{host}", "unshare", "--mount", "sh", "-c", script, configuration],
                 stdout=log, stderr=log)
