@@ -23,8 +23,6 @@ struct APIResponse: Sendable {
         return APIResponse(status: status, contentType: "application/json", body: Array(body))
     }
 
-    static func json(_ value: JSONValue) -> APIResponse { json(value, status: .ok) }
-
     static func text(_ text: String, contentType: String) -> APIResponse {
         APIResponse(status: .ok, contentType: contentType, body: Array(text.utf8))
     }

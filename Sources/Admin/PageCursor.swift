@@ -54,12 +54,3 @@ extension Problem {
         .badRequest("cursorInvalid", "'cursor' is not valid; use the cursor from the previous page")
     }
 }
-
-extension JSONValue {
-    /// Builds one page of a list. The last page has no cursor.
-    static func page(_ items: [JSONValue], cursor: PageCursor?) -> JSONValue {
-        var members = [JSONMember("items", .list(items))]
-        if let cursor { members.append(JSONMember("cursor", .text(cursor.text))) }
-        return .object(members)
-    }
-}

@@ -34,6 +34,7 @@ CALLS = {
     "expireSessions": Call("operator", "tenant", 200, {"tenant": "acme", "idleSeconds": 60}),
     "subscribe": Call("operator", "tenant", 404, {"filter": "a"}),
     "unsubscribe": Call("operator", "tenant", 404, query="filter=a"),
+    "listSubscribers": Call("viewer", "tenant", 200, query="topic=a"),
     "listGroups": Call("viewer", "tenant", 200),
     "showGroupQueue": Call("viewer", "tenant", 404),
     "listTenants": Call("viewer", "cluster", 200),
@@ -81,6 +82,8 @@ METHODS = ["put", "patch", "post", "get", "delete"]
 
 
 class AccessTests(harness.ClusterTest):
+    maxDiff = None
+
     @classmethod
     def options(cls):
         cls.cluster.add_key()

@@ -99,10 +99,3 @@ private struct RetainedDetail: Encodable {
         payloadBase64 = payload == nil ? message.payload.base64 : nil
     }
 }
-
-extension [JSONMember] {
-    /// Returns a member with a time in milliseconds since 1970, or no member if the time is 0.
-    static func time(_ name: String, _ milliseconds: UInt64) -> [JSONMember] {
-        milliseconds == 0 ? [] : [JSONMember(name, .integer(Int(clamping: milliseconds)))]
-    }
-}

@@ -89,18 +89,4 @@ extension AdminSubscription {
             filter: Array(body.filter.utf8), options: options,
             subscriptionID: UInt32(identifier ?? 0))
     }
-
-    var json: JSONValue {
-        var members = [
-            JSONMember("filter", .text(filter.text)),
-            JSONMember("qos", .integer(Int(options.maximumQoS.rawValue))),
-            JSONMember("noLocal", .flag(options.noLocal)),
-            JSONMember("retainAsPublished", .flag(options.retainAsPublished)),
-        ]
-        if subscriptionID != 0 {
-            members.append(
-                JSONMember("subscriptionIdentifier", .integer(Int(subscriptionID))))
-        }
-        return .object(members)
-    }
 }
