@@ -26,7 +26,7 @@ struct JSONStructure {
         var length = 1
         switch Unicode.Scalar(byte) {
         case " ", "\t", "\n", "\r":
-            rest.removeFirst()
+            rest = rest.drop { $0 == 0x20 || $0 == 0x09 || $0 == 0x0A || $0 == 0x0D }
             return
         case "{", "[":
             open.append([])
