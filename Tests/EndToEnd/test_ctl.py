@@ -10,11 +10,15 @@ class CtlTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.cluster.add_key()
-        cls.certificate = cls.cluster.certificate()
+        cls.certificate, cls.operator = cls.cluster.certificate(), cls.cluster.certificate("operator")
         cls.cluster.tls = harness.trusting(cls.certificate)
         return {
             "admin.apiKeyFile": cls.cluster.directory / "keys", "authentication.order": "store,anonymous",
             "listeners.http.certificates": cls.certificate.chain, "listeners.http.keys": cls.certificate.key,
+            # The certificate does not name this address.
+            "listeners.mutual.kind": "http", "listeners.mutual.address": "127.0.0.2:0",
+            "listeners.mutual.certificates": cls.certificate.chain, "listeners.mutual.keys": cls.certificate.key,
+            "listeners.mutual.clientCertificate": "required", "listeners.mutual.authorities": cls.operator.chain,
         }
 
     def attempt(self, *arguments, stdin="", key=None):
@@ -39,9 +43,11 @@ class CtlTests(harness.ClusterTest):
 
     def test_the_certificate_is_verified(self):
         self.fails(2, "--ca-file", "whoami", "--ca-file", self.cluster.certificate("other").chain)
-        self.fails(2, "--server-name", "whoami", "--server-name", "other.example")
         self.fails(64, "no certificate", "whoami", "--ca-file", self.cluster.write("empty", "text"))
-        self.assertIn("admin", self.ctl("whoami", "--server-name", "localhost"))
+        both = self.cluster.write("both.pem", self.operator.chain.read_text() + self.operator.key.read_text())
+        mutual = ["whoami", "--url", "https://" + self.node.listeners["mutual"], "--cert-file", both]
+        self.fails(2, "--server-name", *mutual)
+        self.assertIn("admin", self.ctl(*mutual, "--server-name", "localhost"))
 
     def test_clients_are_found_inspected_and_removed(self):
         name = "pump/7 ?#%\u202e"
@@ -53,6 +59,7 @@ class CtlTests(harness.ClusterTest):
         self.assertIn(name, self.column("clientID", "clients", "list", "--online", "--address", "127.0.0.1"))
         self.assertIn("commands/+", self.ctl("clients", "show", name))
         self.fails(64, "--all", "clients", "disconnect")
+        self.fails(64, "empty", "clients", "disconnect", "--user", "")
         self.assertEqual(self.json("clients", "disconnect", name), {"count": 1})
         self.assertEqual(client.wait_closed(), 0x98)
         self.ctl("publish", "commands/stop", "now")
@@ -122,6 +129,7 @@ class CtlTests(harness.ClusterTest):
         self.assertEqual(self.ctl("rules", "show", "--tenant", "ruled"), text)
         self.assertEqual(self.column("tenant", "rules", "list"), ["ruled"])
         self.fails(1, "alow", "rules", "set", "-", "--tenant", "ruled", stdin="alow publish #\n")
+        self.fails(1, "tenantInvalid", "rules", "set", "-", "--tenant", "", stdin=text)
         self.ctl("rules", "delete", "--tenant", "ruled")
 
     def test_bans_are_imported_added_and_lifted(self):

@@ -42,9 +42,11 @@ struct APIClient {
             return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY")
         }
         guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
+            let hint = status == 400 && tls == nil ? " If it uses TLS, use https://." : ""
             return CtlError(
                 .unavailable,
-                "unexpected response from \(address) (HTTP \(status)); is this an Apus node?")
+                "unexpected response from \(address) (HTTP \(status)); is this an Apus node?" + hint
+            )
         }
         return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))", status: status)
     }

@@ -40,7 +40,10 @@ struct BansCommand: ParsableCommand {
 
         @Argument var kind: Kind
         @Argument(help: "The client ID, user name, address or network.") var name: String
-        @Option(name: .customLong("for"), help: "Such as 30m, 12h or 7d. (default: for ever)")
+        @Option(
+            name: .customLong("for"),
+            help: ArgumentHelp("Such as 30m, 12h or 7d. (default: for ever)", valueName: "duration")
+        )
         var duration: Seconds?
         @Option(help: "A note for other operators.") var reason: String?
         @OptionGroup var scope: ScopeOption

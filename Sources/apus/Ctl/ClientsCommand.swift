@@ -110,7 +110,10 @@ struct ClientsCommand: ParsableCommand {
             guard [!clientIDs.isEmpty, !selection.isEmpty, all].count(where: { $0 }) == 1 else {
                 throw CtlError(.usage, "give either client IDs, or conditions, or --all")
             }
-            guard selection.prefix != "" else { throw CtlError(.usage, "--prefix is empty") }
+            // An unset shell variable must not select many clients.
+            guard selection.prefix != "", selection.user != "" else {
+                throw CtlError(.usage, "--prefix and --user cannot be empty")
+            }
             let body = JSONValue.fields([
                 "clientIDs": clientIDs.isEmpty ? nil : .list(clientIDs.map(JSONValue.text)),
                 "prefix": selection.prefix.json, "user": selection.user.json,

@@ -63,8 +63,11 @@ struct ClientTLS {
             return "the node's certificate is for another name; see --server-name"
         }
         guard case NIOSSLError.handshakeFailed(let cause) = error else { return nil }
-        return "\(cause)".contains("CERTIFICATE_VERIFY_FAILED")
-            ? "the node's certificate is expired or not trusted; see --ca-file"
-            : "the TLS handshake failed; does the listener use TLS? (\(cause))"
+        let text = "\(cause)"
+        if text.contains("CERTIFICATE_VERIFY_FAILED") {
+            return "the node's certificate is expired or not trusted; see --ca-file"
+        }
+        return text.contains("WRONG_VERSION_NUMBER")
+            ? "the listener does not use TLS; use http://" : "the TLS handshake failed: " + text
     }
 }
