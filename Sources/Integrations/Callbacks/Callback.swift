@@ -4,9 +4,9 @@ import Policy
 /// One callback URL with its cache and circuit breaker. Safe to use from any thread.
 ///
 /// A loop only looks into the cache. Everything else runs in a background task, and every failure
-/// ends within `timeout`. Failures are never cached, and expired answers are never used.
+/// ends within `timeout`. Failures are never cached, and expired decisions are never used.
 final class Callback: Sendable {
-    typealias Outcome = Result<CallbackAnswer, OutboundHTTP.Failure>
+    typealias Outcome = Result<CallbackResponse, OutboundHTTP.Failure>
 
     /// The maximum number of requests in flight or waiting for a connection, and of their bytes.
     static let pendingMax = 16_384
@@ -17,7 +17,7 @@ final class Callback: Sendable {
     static let denialCacheTime = Duration.seconds(1)
 
     private struct State: Sendable {
-        var cache = ResponseCache<CallbackAnswer>(bytesMax: Callback.cacheBytesMax)
+        var cache = ResponseCache<CallbackResponse>(bytesMax: Callback.cacheBytesMax)
         var breaker = CircuitBreaker()
         var lastFailure = ""
         var pending = 0
@@ -68,7 +68,7 @@ final class Callback: Sendable {
         let key = Digest.sha256(salt + body)
         let now = environment.now()
         let immediate = state.withLock { state -> Outcome? in
-            if let answer = state.cache.value(for: key, now: now) { return .success(answer) }
+            if let decision = state.cache.value(for: key, now: now) { return .success(decision) }
             guard state.pending < Self.pendingMax, state.pendingBytes < Self.pendingBytesMax else {
                 return .failure(.busy)
             }
@@ -106,24 +106,24 @@ final class Callback: Sendable {
         let isOutage = [502, 503, 504].contains(response.status)
         record(outage: isOutage ? "status \(response.status)" : nil)
         do {
-            let answer = try CallbackAnswer.parse(response, fields: fields)
-            keep(answer, key: key, bytes: response.body.count, askedAt: askedAt)
-            return .success(answer)
+            let decision = try CallbackResponse.parse(response, fields: fields)
+            keep(decision, key: key, bytes: response.body.count, askedAt: askedAt)
+            return .success(decision)
         } catch {
             return .failure(error)
         }
     }
 
-    private func keep(_ answer: CallbackAnswer, key: [UInt8], bytes: Int, askedAt: Instant) {
+    private func keep(_ decision: CallbackResponse, key: [UInt8], bytes: Int, askedAt: Instant) {
         var time = options.cacheTime
-        if answer.result != .allow { time = min(time, Self.denialCacheTime) }
-        if let expiry = answer.expiresAt {
+        if decision.result != .allow { time = min(time, Self.denialCacheTime) }
+        if let expiry = decision.expiresAt {
             let remaining = expiry - Double(environment.wallTime().milliseconds) / 1_000
             time = min(time, .seconds(Int(min(max(remaining, 0), 86_400))))
         }
         guard time > .zero else { return }
         let discarded = state.withLock {
-            $0.cache.insert(answer, for: key, bytes: bytes, expiry: askedAt + time)
+            $0.cache.insert(decision, for: key, bytes: bytes, expiry: askedAt + time)
         }
         withExtendedLifetime(discarded) {}
     }

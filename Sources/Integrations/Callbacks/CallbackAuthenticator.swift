@@ -36,18 +36,18 @@ struct CallbackAuthenticator: Authenticator {
         _ outcome: Callback.Outcome, _ request: AuthenticationRequest, _ claimed: Principal
     ) -> AuthenticationResult {
         do throws(AuthenticationRefusal) {
-            let answer = try outcome.mapError(Self.refusal).get()
-            switch answer.result {
+            let decision = try outcome.mapError(Self.refusal).get()
+            switch decision.result {
             case .ignore: return .notMine
-            case .deny: throw .badUserOrPassword(answer.denial)
+            case .deny: throw .badUserOrPassword(decision.denial)
             case .allow: break
             }
             let identity = ExternalIdentity(
-                user: answer.user ?? claimed.user, tenant: answer.tenant ?? claimed.tenant.text,
-                rules: answer.rules, expiry: answer.expiresAt)
+                user: decision.user ?? claimed.user, tenant: decision.tenant ?? claimed.tenant.text,
+                rules: decision.rules, expiry: decision.expiresAt)
             return .accepted(
                 try identity.principal(
-                    source: Self.source, subject: "the callback's answer", request, rule,
+                    source: Self.source, subject: "the callback's response", request, rule,
                     now: wallTime()))
         } catch {
             return .refused(error.naming(option: "authentication.http"))

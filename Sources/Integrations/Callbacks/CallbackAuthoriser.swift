@@ -43,9 +43,9 @@ struct CallbackAuthoriser: Authoriser {
     private static func verdict(_ outcome: Callback.Outcome) -> AccessVerdict {
         switch outcome {
         case .failure(let failure): .failed(reason: "the authorisation callback failed: \(failure)")
-        case .success(let answer):
-            answer.result == .allow
-                ? .allowed(needsDeliveryCheck: false) : .denied(reason: answer.denial)
+        case .success(let decision):
+            decision.result == .allow
+                ? .allowed(needsDeliveryCheck: false) : .denied(reason: decision.denial)
         }
     }
 }

@@ -1,6 +1,6 @@
 import Base
 
-/// Stops the requests to a server that is down, so that clients get their answer at once.
+/// Stops the requests to a server that is down, so that clients are refused at once.
 ///
 /// ```
 ///  closed ── failuresMax failures in a row ──> open ── openTime ──> one trial request

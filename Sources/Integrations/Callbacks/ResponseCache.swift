@@ -1,6 +1,6 @@
 import Base
 
-/// Recent answers of a callback, by the digest of their request.
+/// Recent decisions of a callback, by the digest of their request.
 ///
 /// Entries are kept in two generations. When the newer one reaches half of `bytesMax`, the older
 /// one is discarded, so the cache is bounded without any scan.

@@ -35,7 +35,7 @@ package struct JWTConfiguration: Equatable, Sendable {
         .duration(
             "authentication.jwt.jwksRefresh", \.authentication.jwt.jwksRefresh,
             .seconds(1)...(.seconds(43_200)), .reload,
-            "How often the key set is fetched. A token with an unknown key ID also causes a fetch."),
+            "How often the key set is fetched. An unknown key ID also causes a fetch."),
         .text(
             "authentication.jwt.authorities", \.authentication.jwt.authorities, "a path", .reload,
             "CA certificates in PEM format that verify the server of `jwksURL`. Defaults to the "

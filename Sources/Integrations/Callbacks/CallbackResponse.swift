@@ -1,7 +1,7 @@
 import Foundation
 
 /// A callback's decision, parsed from its response.
-struct CallbackAnswer: Decodable, Sendable {
+struct CallbackResponse: Decodable, Sendable {
     enum Result: String, Decodable, Sendable {
         case allow
         case deny
@@ -26,16 +26,16 @@ struct CallbackAnswer: Decodable, Sendable {
     /// a misspelt restriction, and ignoring it would widen the client's access.
     static func parse(
         _ response: OutboundHTTP.Response, fields: Set<String>
-    ) throws(OutboundHTTP.Failure) -> CallbackAnswer {
+    ) throws(OutboundHTTP.Failure) -> CallbackResponse {
         if response.status == 401 || response.status == 403 {
-            return CallbackAnswer(result: .deny, reason: "status \(response.status)")
+            return CallbackResponse(result: .deny, reason: "status \(response.status)")
         }
         guard response.status == 200 else {
             let hint = (300..<400).contains(response.status) ? "; redirects are not followed" : ""
             throw .failed("status \(response.status)" + hint)
         }
         let json = Data(response.body)
-        guard var answer = try? JSONDecoder().decode(CallbackAnswer.self, from: json),
+        guard var decision = try? JSONDecoder().decode(CallbackResponse.self, from: json),
             let names = try? JSONDecoder().decode([String: Skipped].self, from: json).keys
         else {
             throw .failed(
@@ -43,11 +43,11 @@ struct CallbackAnswer: Decodable, Sendable {
                     + "of the documented types")
         }
         let known = fields.union(["result", "reason"])
-        if answer.result == .allow, let name = names.filter({ !known.contains($0) }).min() {
+        if decision.result == .allow, let name = names.filter({ !known.contains($0) }).min() {
             throw .failed("the response has the unknown field '\(name.prefix(64))'")
         }
-        answer.reason = answer.reason.map { String($0.unicodeScalars.prefix(256)) }
-        return answer
+        decision.reason = decision.reason.map { String($0.unicodeScalars.prefix(256)) }
+        return decision
     }
 
     var denial: String { "denied by the callback" + (reason.map { ": " + $0 } ?? "") }
