@@ -10,15 +10,15 @@ import sys
 
 import harness
 
-# These operations would take the cluster apart if a generated request named one of its nodes. They run last, with a
-# node that does not exist.
+# These operations would take the cluster apart if a generated request named one of its nodes. They get the ID of
+# a node that does not exist.
 MEMBERSHIP = "^(drainNode|leaveCluster|removeNode)$"
 
-CONFIGURATION = """
-[checks.positive_data_acceptance]
-# The document cannot express every rule, such as the syntax of a topic filter or members that exclude each other.
-enabled = false
+# The API rightly refuses some requests that match the schema: an invented cursor, a malformed topic filter, members
+# that exclude each other. Those responses must still be documented, which the other checks verify.
+EXCLUDED_CHECK = "positive_data_acceptance"
 
+CONFIGURATION = """
 [checks.negative_data_rejection]
 expected-statuses = [400, 404, 405, 412, 413, 414, 415, 422]
 
@@ -36,7 +36,7 @@ def main():
         done = subprocess.run(
             [pathlib.Path(sys.executable).with_name("schemathesis"), "--config-file", configuration, "run",
              f"{nodes[1].url}/api/v1/openapi.json", "--header", f"Authorization: Bearer {key}", "--checks", "all",
-             "--max-examples", "30", "--request-timeout", "20", *sys.argv[1:]],
+             "--exclude-checks", EXCLUDED_CHECK, "--max-examples", "30", "--request-timeout", "20", *sys.argv[1:]],
             cwd=cluster.directory, check=False)
         for node in nodes:
             node.wait_ready()

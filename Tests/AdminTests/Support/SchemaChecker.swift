@@ -32,7 +32,12 @@ struct SchemaChecker {
         of value: JSONValue, _ rule: JSONMember, _ schema: JSONValue, _ position: String
     ) -> [String] {
         switch rule.name {
-        case "type": return isOfType(value, rule.value.text) ? [] : ["is not of type \(rule.value)"]
+        case "type":
+            let types = rule.value.list ?? [rule.value]
+            return types.contains { isOfType(value, $0.text) } ? [] : ["is not of type \(types)"]
+        case "anyOf":
+            let isValid = rule.value.list?.contains { faults(of: value, $0).isEmpty }
+            return isValid == true ? [] : ["matches none of \(rule.value)"]
         case "enum": return rule.value.list?.contains(value) == true ? [] : ["not in \(rule.value)"]
         case "minimum":
             return value.integer.map { $0 >= rule.value.integer ?? 0 } ?? true ? [] : ["too small"]
@@ -40,6 +45,9 @@ struct SchemaChecker {
             return value.integer.map { $0 <= rule.value.integer ?? 0 } ?? true ? [] : ["too large"]
         case "minLength":
             return value.text.map { $0.count >= rule.value.integer ?? 0 } ?? true
+                ? [] : ["too short"]
+        case "minItems":
+            return value.list.map { $0.count >= rule.value.integer ?? 0 } ?? true
                 ? [] : ["too short"]
         case "maxItems":
             return value.list.map { $0.count <= rule.value.integer ?? 0 } ?? true
@@ -72,6 +80,7 @@ struct SchemaChecker {
         case "array": value.list != nil
         case "string": value.text != nil
         case "integer": value.integer != nil
+        case "null": value == .null
         case "boolean": value.flag != nil
         case _: false
         }
