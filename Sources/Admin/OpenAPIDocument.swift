@@ -5,8 +5,8 @@ import CResources
 ///
 /// A fragment has the shape of the whole document, and usually only `tags`, `paths` and
 /// `components`. It need not describe what follows from the route: every operation gets `x-role`,
-/// `x-scope` and the error responses that the server itself can send, and every optional member of a
-/// request body may be null.
+/// `x-scope` and the error responses that the server itself can send, and every optional member of
+/// a request body may be null.
 enum OpenAPIDocument {
     static let bytes: [UInt8] = {
         let resource = apus_openapi_fragments()
