@@ -156,7 +156,9 @@ package final class AccessControl: Authenticator, Authoriser {
     package var epoch: UInt64 { published.acquire(0) &+ store.restrictionCount }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
-        if bans(client) { return .compiled(Self.banned) }
+        if let source = bans(client) {
+            return .compiled(source == .file ? Self.banned : Self.bannedInStore)
+        }
         guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
         let (authoriser, options, external) = parts.withLock {
             ($0.authoriser, $0.options, $0.external)
@@ -178,6 +180,8 @@ package final class AccessControl: Authenticator, Authoriser {
     /// The permissions of clients that may no longer be connected.
     private static let banned = noAccess(
         EventCause("the client is banned", "authentication.banFile"))
+    private static let bannedInStore = noAccess(
+        EventCause(BanSource.store.describe("the client is banned")))
     private static let tenantRemoved = noAccess(
         EventCause("the client's tenant was removed", "tenancy.unknown"))
     private static let revoked = noAccess(
@@ -216,16 +220,17 @@ package final class AccessControl: Authenticator, Authoriser {
             && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
     }
 
-    private func bans(_ request: AuthenticationRequest) -> Bool {
+    private func bans(_ request: AuthenticationRequest) -> BanSource? {
         let now = wallTime()
-        return parts.withLock { $0.bans }.bans(request, now) || store.snapshot.bans(request, now)
+        if parts.withLock({ $0.bans }).bans(request, now) { return .file }
+        return store.snapshot.bans(request, now) ? .store : nil
     }
 
-    private func bans(_ client: ClientIdentity) -> Bool {
+    private func bans(_ client: ClientIdentity) -> BanSource? {
         let (file, stored) = (parts.withLock { $0.bans }, store.snapshot)
-        guard !file.isEmpty || stored.count(of: .ban) > 0 else { return false }
+        guard !file.isEmpty || stored.count(of: .ban) > 0 else { return nil }
         let now = wallTime()
-        return file.bans(client, now) || stored.bans(client, now)
+        return file.bans(client, now) ? .file : stored.bans(client, now) ? .store : nil
     }
 
     private static func bans(

@@ -1,3 +1,5 @@
+import KV
+
 /// A sorted map from bytes to bytes whose copies are cheap.
 ///
 /// ```
@@ -26,17 +28,17 @@ struct SortedPairs: Sendable {
 
         /// Negative, zero or positive if this pair's key is before, equal to or after `other`.
         fileprivate func compare(_ other: [UInt8]) -> Int {
-            let common = min(keyCount, other.count)
-            var index = 0
-            while index < common {
-                if bytes[index] != other[index] { return Int(bytes[index]) - Int(other[index]) }
-                index += 1
+            bytes.withUnsafeBytes { own in
+                other.withUnsafeBytes {
+                    KeyOrder.compare(UnsafeRawBufferPointer(rebasing: own[..<keyCount]), $0)
+                }
             }
-            return keyCount - other.count
         }
     }
 
-    private static let pageMax = 512
+    /// Balances the two copies: a batch of scattered changes copies a page for each of them, and
+    /// every batch copies the list of pages.
+    private static let pageMax = 128
 
     private var pages: [[Pair]] = []
     private(set) var count = 0

@@ -1,25 +1,36 @@
 /// Tracks what the earlier changes of a batch would do, so that the whole batch can be checked
 /// against conditions and limits before anything is changed. Bounded by the size of a batch.
 struct StoredBatchCheck {
-    /// The size of each changed record after the changes so far; nil if it is deleted.
-    private var sizes: [StoredKey: Int?] = [:]
+    /// The revision and the size of a record.
+    struct Entry {
+        var revision: UInt64
+        var byteCount: Int
+    }
+
+    /// Each changed record after the changes so far; nil if it is deleted.
+    private var changed: [[UInt8]: Entry?] = [:]
     /// The number of records under each limit. The key's name is empty.
     private var counts: [StoredKey: Int] = [:]
     private var addedBytes = 0
 
-    /// The record's revision after the changes so far, or nil if it would not exist.
-    func revision(of key: StoredKey, in configuration: StoredConfiguration) -> UInt64? {
-        guard let size = sizes[key] else { return configuration[key.kind][key.bytes]?.revision }
-        return size == nil ? nil : configuration.revision + 1
+    /// The record after the changes so far, or nil if it would not exist.
+    func entry(of key: StoredKey, in configuration: StoredConfiguration) -> Entry? {
+        if let known = changed[key.bytes] { return known }
+        return configuration[key.kind][key.bytes].map {
+            Entry(revision: $0.revision, byteCount: $0.byteCount)
+        }
     }
 
-    /// Returns false if the change exceeds a limit.
-    mutating func add(_ change: StoredChange, to configuration: StoredConfiguration) -> Bool {
-        let (key, bytes) = (change.key, change.key.bytes)
-        let old: Int? = sizes[key] ?? configuration[key.kind][bytes]?.byteCount
-        let new = change.value.map { bytes.count + 8 + $0.count }
-        sizes[key] = .some(new)
-        let growth = (new ?? 0) - (old ?? 0)
+    /// Returns false if the change exceeds a limit. `old` is the result of `entry`.
+    mutating func add(
+        _ change: StoredChange, replacing old: Entry?, in configuration: StoredConfiguration
+    ) -> Bool {
+        let key = change.key
+        let new = change.value.map {
+            Entry(revision: configuration.revision + 1, byteCount: key.bytes.count + 8 + $0.count)
+        }
+        changed[key.bytes] = .some(new)
+        let growth = (new?.byteCount ?? 0) - (old?.byteCount ?? 0)
         addedBytes += growth
         if growth > 0, key.tenant != nil,
             configuration.byteCount + addedBytes > StoredLimits.bytesMax

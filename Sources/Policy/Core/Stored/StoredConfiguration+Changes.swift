@@ -16,11 +16,13 @@ extension StoredConfiguration {
         var check = StoredBatchCheck()
         var existed: [Bool] = []
         for (index, change) in batch.enumerated() {
-            let current = check.revision(of: change.key, in: self)
-            guard change.condition.holds(current) else {
-                return .conflict(index: index, revision: current)
+            let current = check.entry(of: change.key, in: self)
+            guard change.condition.holds(current?.revision) else {
+                return .conflict(index: index, revision: current?.revision)
             }
-            guard check.add(change, to: self) else { return .full(index: index) }
+            guard check.add(change, replacing: current, in: self) else {
+                return .full(index: index)
+            }
             existed.append(current != nil)
         }
         let effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)

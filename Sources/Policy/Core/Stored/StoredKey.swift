@@ -25,7 +25,19 @@ package struct StoredKey: Hashable, Sendable {
     package let kind: StoredKind
     /// Nil if the record applies to the whole cluster.
     package let tenant: TenantName?
-    let name: [UInt8]
+    let bytes: [UInt8]
+
+    init(kind: StoredKind, tenant: TenantName?, name: [UInt8]) {
+        self.kind = kind
+        self.tenant = tenant
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(2 + (tenant?.text.utf8.count ?? 0) + name.count)
+        bytes.append(kind.rawValue)
+        if let tenant { bytes += tenant.text.utf8 }
+        bytes.append(0)
+        bytes += name
+        self.bytes = bytes
+    }
 
     package static func tenant(_ name: TenantName) -> StoredKey {
         StoredKey(kind: .tenant, tenant: name, name: [])
@@ -47,7 +59,7 @@ package struct StoredKey: Hashable, Sendable {
         StoredKey(kind: .apiKey, tenant: tenant, name: Array(name.utf8))
     }
 
-    var bytes: [UInt8] { [kind.rawValue] + (tenant?.bytes ?? []) + [0] + name }
+    var name: [UInt8] { Array(bytes.dropFirst(2 + (tenant?.text.utf8.count ?? 0))) }
 }
 
 extension StoredKey {

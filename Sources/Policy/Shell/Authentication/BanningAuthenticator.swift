@@ -1,19 +1,32 @@
 import Base
 
+/// Where a ban was made.
+enum BanSource {
+    case file
+    case store
+
+    /// Adds the source to a text for the log, which otherwise names only the ban file's option.
+    func describe(_ text: String) -> String {
+        self == .store ? text + " in the cluster's stored bans; see 'apus ctl bans list'" : text
+    }
+}
+
 /// Wraps an authenticator and rejects banned clients. Bans that need no verified identity are
 /// checked before authentication, and the rest after it.
 struct BanningAuthenticator: Authenticator {
     let inner: any Authenticator
     /// The ban checks before (`bansRequest`) and after (`bansClient`) authentication.
-    let bansRequest: @Sendable (AuthenticationRequest) -> Bool
-    let bansClient: @Sendable (ClientIdentity) -> Bool
+    let bansRequest: @Sendable (AuthenticationRequest) -> BanSource?
+    let bansClient: @Sendable (ClientIdentity) -> BanSource?
 
     var methods: [String] { inner.methods }
 
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        if bansRequest(request) { return .refused(.banned("banned by client ID or address")) }
+        if let source = bansRequest(request) {
+            return .refused(.banned(source.describe("banned by client ID or address")))
+        }
         let check = BanCheck(
             clientID: request.clientID, address: request.address, bans: bansClient)
         return inner.authenticate(request) { completion(check.applyBans($0)) }.map(check.applyBans)
@@ -25,7 +38,7 @@ struct BanningAuthenticator: Authenticator {
 private struct BanCheck: Sendable {
     let clientID: String
     let address: IPAddress?
-    let bans: @Sendable (ClientIdentity) -> Bool
+    let bans: @Sendable (ClientIdentity) -> BanSource?
 
     @Sendable
     func applyBans(_ result: AuthenticationResult) -> AuthenticationResult {
@@ -33,7 +46,7 @@ private struct BanCheck: Sendable {
         case .accepted(let principal, _):
             let identity = ClientIdentity(
                 principal, clientID: clientID, address: address)
-            return bans(identity) ? .refused(.banned("banned by name")) : result
+            return bans(identity).map { .refused(.banned($0.describe("banned by name"))) } ?? result
         case .challenge(let data, let exchange):
             return .challenge(data: data, Exchange(inner: exchange, check: self))
         case .refused, .notMine: return result
