@@ -54,8 +54,9 @@ public final class CompiledPermissions: Sendable {
         }
         let rules = grant.map { table in table.numbers(for: client).map { table.rules[$0] } }
         self.init(
-            rules ?? [], grant?.isDefaultAllow ?? true, format, Self.deniedByRule, outer: outer,
-            safeMask: safeMask, needsCallback: needsCallback)
+            rules ?? [], grant?.isDefaultAllow ?? true, format,
+            outer?.disconnectCause ?? Self.deniedByRule, outer: outer, safeMask: safeMask,
+            needsCallback: needsCallback)
     }
 
     private init(

@@ -37,9 +37,7 @@ package struct ExternalAccess: Sendable {
         let outer: CompiledPermissions?
         switch permissions {
         case .everything: outer = nil
-        case .compiled(let compiled):
-            guard compiled.allowsConnect else { return permissions }
-            outer = compiled
+        case .compiled(let compiled): outer = compiled
         // Rules cannot be combined with another authorizer's verdicts, so fail closed.
         case .ask: return .compiled(Self.noAccess)
         }

@@ -17,6 +17,11 @@ package struct JWTConfiguration: Equatable, Sendable {
 
     var hasKeys: Bool { !secretFile.isEmpty || !publicKeyFiles.isEmpty || !jwksURL.isEmpty }
 
+    /// Returns nil for a list item that is empty or has control characters.
+    private static func item(_ text: String) -> String? {
+        text.isEmpty || text.utf8.contains { $0 < 0x20 } ? nil : text
+    }
+
     static let rows: [OptionRow<Configuration>] = keyRows + claimRows
 
     private static let keyRows: [OptionRow<Configuration>] = [
@@ -28,7 +33,7 @@ package struct JWTConfiguration: Equatable, Sendable {
             "authentication.jwt.publicKeyFiles", \.authentication.jwt.publicKeyFiles, "paths",
             .reload,
             "Public keys that verify tokens (RSA, ECDSA or Ed25519), as PEM files or JSON Web Key "
-                + "Sets.", print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+                + "Sets.", print: { $0 }, parse: { item($0) }),
         .text(
             "authentication.jwt.jwksURL", \.authentication.jwt.jwksURL, "an http or https URL",
             .reload, "URL of a JSON Web Key Set with the public keys that verify tokens."),
@@ -46,11 +51,11 @@ package struct JWTConfiguration: Equatable, Sendable {
         .list(
             "authentication.jwt.audience", \.authentication.jwt.audiences, "names", .reload,
             "A token's `aud` claim must contain one of these. If unset, tokens with that claim "
-                + "are refused.", print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+                + "are refused.", print: { $0 }, parse: { item($0) }),
         .list(
             "authentication.jwt.issuer", \.authentication.jwt.issuers, "names", .reload,
             "A token's `iss` claim must be one of these. If unset, it is not checked.",
-            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+            print: { $0 }, parse: { item($0) }),
         .text(
             "authentication.jwt.userClaim", \.authentication.jwt.userClaim, "a claim name",
             .reload, "The claim that holds the user name."),
