@@ -67,7 +67,7 @@ struct HealthCommand: ParsableCommand {
 
     private func send(_ request: HTTPClient.Request) throws -> HTTPClient.Response {
         let span = TimeAmount.seconds(Int64(timeout))
-        // A probe connects to loopback, which a node's certificate rarely names. It sends no secret.
+        // A probe sends no secret, and uses an address that the certificate rarely names.
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.certificateVerification = .none
         tls.trustRoots = .certificates([])

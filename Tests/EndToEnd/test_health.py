@@ -18,6 +18,15 @@ class HealthTests(harness.ClusterTest):
             done = harness.apus("health", environment={"APUSCTL_URL": url})
             self.assertEqual((done.returncode, done.stdout), (0, "The node is ready.\n"), done.stderr)
 
+    def test_listener_with_a_self_signed_certificate_gives_0(self):
+        certificate = self.cluster.certificate()
+        node = self.cluster.add_node({
+            "listeners.secure.kind": "http", "listeners.secure.address": "127.0.0.1:0",
+            "listeners.secure.certificates": certificate.chain, "listeners.secure.keys": certificate.key})
+        node.start()
+        done = harness.apus("health", "--url", f"https://{node.listeners['secure']}")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_closed_and_silent_ports_give_1(self):
         with socket.socket() as server:
             server.bind(("127.0.0.1", 0))
