@@ -23,7 +23,7 @@ extension AdminPublish {
         let tenant = try request.tenant(named: body.tenant)
         guard let topic = body.topic else { throw .missing("topic") }
         var message = AdminMessage(topic: Array(topic.utf8))
-        guard message.topic.count <= 0xFFFF else { throw Problem(.topicInvalid) }
+        guard (1...0xFFFF).contains(message.topic.count) else { throw Problem(.topicInvalid) }
         message.publisher = Array("$api".utf8)
         message.qos = try body.qos.checkedQoS()
         message.retain = body.retain ?? false

@@ -7,7 +7,8 @@ enum RangeEndpoint {
     static let routes = [
         Route("GET", "/api/v1/cluster/ranges", role: .viewer, scope: .cluster, list),
         Route(
-            "POST", "/api/v1/cluster/ranges/{range}/split", role: .operator, scope: .cluster, split),
+            "POST", "/api/v1/cluster/ranges/{range}/split", role: .operator, scope: .cluster,
+            split),
         Route(
             "POST", "/api/v1/cluster/ranges/{range}/transfer", role: .operator, scope: .cluster,
             transfer),

@@ -2,7 +2,7 @@ import HTTPTypes
 import Hummingbird
 
 extension Router where Context == AdminContext {
-    /// Creates a router that serves `routes`, and responds with 405 to other methods on their paths.
+    /// Creates a router for `routes`. Other methods on their paths get status 405.
     ///
     /// Hummingbird picks the path before it looks at the method, and prefers a literal segment to a
     /// parameter. `POST /sessions/expire` would thus hide the session named `expire` from

@@ -1,8 +1,8 @@
 import Base
 
-/// The keys of the HTTP API: one `NAME:sha256:HEX[:ROLE[:TENANT]]` per line, where HEX is the digest
-/// of a key. A key without a role is an administrator. The table is immutable: a reload either
-/// builds a new table or keeps the old one.
+/// The keys of the HTTP API: one `NAME:sha256:HEX[:ROLE[:TENANT]]` per line, where HEX is the
+/// digest of a key. A key without a role is an administrator. The table is immutable: a reload
+/// either builds a new table or keeps the old one.
 ///
 /// `apus apikey` generates long random keys, so one round of a fast hash is enough.
 package struct APIKeyTable: Equatable, Sendable {
