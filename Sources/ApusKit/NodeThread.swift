@@ -50,7 +50,7 @@ struct NodeThread {
         options.sinks = [
             LogEventSink(
                 atLeast: EventLevel(configuration.log.events), clock: { EventLoop.clock },
-                write: { log.write($0, $1) })
+                write: { log.write($0.level, $0.text) })
         ]
         addExtensions(to: &options, access)
         handleMembership(&options)

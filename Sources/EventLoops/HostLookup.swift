@@ -18,6 +18,13 @@ package enum HostLookup {
         return descriptor != -EAFNOSUPPORT
     }
 
+    /// The name of this host, or an empty string if it has none.
+    package static var hostName: String {
+        var name = [CChar](repeating: 0, count: 256)
+        guard gethostname(&name, name.count - 1) == 0 else { return "" }
+        return String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
+
     /// An address from the range reserved for documentation, which only the default route matches.
     package static func remoteAddress(isIPv6: Bool) -> IPAddress {
         isIPv6 ? IPAddress(high: 0x2001_0DB8 << 32, low: 1) : IPAddress(v4: 0xC000_0201)

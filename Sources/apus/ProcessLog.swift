@@ -8,6 +8,8 @@ import Policy
 /// At most `linesMax` lines are queued. Further lines are dropped and counted, and the count is
 /// logged before the next line that is written.
 final class ProcessLog: Sendable {
+    typealias Fields = [(name: String, value: EventValue)]
+
     static let linesMax = 4_096
 
     private struct State {
@@ -28,11 +30,13 @@ final class ProcessLog: Sendable {
     /// Sets the lowest level that is logged.
     func set(_ level: Configuration.LogLevel) { state.withLock { $0.level = EventLevel(level) } }
 
-    /// Queues a line. May be called from any thread.
-    func write(_ level: EventLevel, _ text: String) {
+    /// Queues a line. May be called from any thread. `fields` repeats the values in `text` for the
+    /// JSON format; their names must differ from `time`, `level` and `message`.
+    func write(_ level: EventLevel, _ text: String, fields: @autoclosure () -> Fields = []) {
         guard state.withLock({ level >= $0.level }) else { return }
         let now = Date()
-        if pool.submit({ [self] in put(render(level, text, at: now)) }) { return }
+        let values = format == .json ? fields() : []
+        if pool.submit({ [self] in put(render(level, text, values, at: now)) }) { return }
         state.withLock { $0.suppressed += 1 }
     }
 
@@ -53,7 +57,7 @@ final class ProcessLog: Sendable {
             ? ""
             : render(
                 .warning, "\(suppressed) log lines were dropped because standard error is too slow",
-                at: Date())
+                [("droppedLines", .number(suppressed))], at: Date())
         let bytes = Array((note + line).utf8)
         var sent = 0
         while sent < bytes.count {
@@ -65,14 +69,17 @@ final class ProcessLog: Sendable {
         }
     }
 
-    private func render(_ level: EventLevel, _ text: String, at date: Date) -> String {
+    private func render(_ level: EventLevel, _ text: String, _ fields: Fields, at date: Date)
+        -> String
+    {
         let time = date.formatted(
             Date.ISO8601FormatStyle(includingFractionalSeconds: true))
         switch format {
         case .text: return "\(time) \(level) \(text)\n"
         case .json:
+            let members = fields.map { ",\"\($0.name)\":" + $0.value.json }.joined()
             return "{\"time\":\"\(time)\",\"level\":\"\(level)\",\"message\":"
-                + text.quotedForJSON + "}\n"
+                + text.quotedForJSON + members + "}\n"
         }
     }
 }

@@ -19,6 +19,7 @@ struct NodeReport {
     var poller: String
     var loops: Int
     var node: UInt64
+    var name: String
     /// The name and bound address of each listener, in configuration order.
     var listeners: [(name: String, address: String)]
 
@@ -28,6 +29,7 @@ struct NodeReport {
         poller = node.pollerKind == .uring ? "io_uring" : node.pollerKind.rawValue
         loops = options.loops.workers
         self.node = options.node.rawValue
+        name = options.name
         listeners = node.listeners.map { ($0.name, $0.address.text) } + admin.listeners
     }
 

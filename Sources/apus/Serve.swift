@@ -177,7 +177,7 @@ enum Serve {
     ) -> LogEventSink {
         LogEventSink(
             atLeast: EventLevel(options.events), clock: { Clocks.boot },
-            write: { log.write($0, $1) })
+            write: { log.write($0.level, $0.text, fields: $0.record.logFields) })
     }
 }
 

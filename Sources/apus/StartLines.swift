@@ -10,17 +10,23 @@ enum StartLines {
     ) {
         log.write(
             .notice,
-            "apus \(report.version), node \(report.node), process \(report.pid): \(report.loops) "
-                + "loops on \(report.poller), open file limit \(descriptorLimit)")
+            "apus \(report.version), node \(report.node) (\(report.name)), process \(report.pid): "
+                + "\(report.loops) loops on \(report.poller), open file limit \(descriptorLimit)",
+            fields: [
+                ("version", .text(report.version)), ("node", .number(Int(clamping: report.node))),
+                ("name", .text(report.name)), ("pid", .number(Int(report.pid))),
+                ("loops", .number(report.loops)), ("poller", .text(report.poller)),
+                ("openFileLimit", .number(Int(clamping: descriptorLimit))),
+            ])
         if let pollerReason { log.write(.notice, "poller: \(pollerReason)") }
         log.write(.notice, storage(configuration))
         for (name, address) in report.listeners {
             let listener = configuration.listeners.first { $0.name == name }
-            log.write(.notice, line(name, address, listener))
+            write(log, name, address, listener)
         }
         // The cluster loop opens the gossip listener, so it is not in `report.listeners`.
         for listener in configuration.listeners where listener.kind == .gossip {
-            log.write(.notice, line(listener.name, listener.endpoint.description, listener))
+            write(log, listener.name, listener.endpoint.description, listener)
         }
         for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
         for warning in certificateWarnings + AccessSummary.warnings(configuration) {
@@ -52,9 +58,9 @@ enum StartLines {
                 + "acknowledged data"
     }
 
-    private static func line(
-        _ name: String, _ address: String, _ listener: ListenerConfiguration?
-    ) -> String {
+    private static func write(
+        _ log: ProcessLog, _ name: String, _ address: String, _ listener: ListenerConfiguration?
+    ) {
         var text = "listener \(name): "
         let path = listener.flatMap { $0.path.isEmpty ? nil : $0.path } ?? "/mqtt"
         switch listener?.kind {
@@ -70,6 +76,6 @@ enum StartLines {
         }
         if listener?.proxyProtocol == true { text += ", behind a PROXY header" }
         if let tenant = listener?.tenant, !tenant.isEmpty { text += ", tenant \(tenant)" }
-        return text
+        log.write(.notice, text, fields: [("listener", .text(name)), ("address", .text(address))])
     }
 }

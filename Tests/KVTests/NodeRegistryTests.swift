@@ -214,11 +214,12 @@ struct NodeRegistryTests {
 
     // MARK: Settings
 
-    @Test("zones, voters and the pause survive a restart and reach other nodes")
+    @Test("names, zones, voters and the pause survive a restart and reach other nodes")
     func settings() {
         let rig = Rig.bootstrapped(5)
         let commands: [NodeRegistryCommand] = [
             .setZone(NodeID(2), "west"), .setVoters(.inbox, 5), .setBalancerPaused(true),
+            .setName(NodeID(2), "mq-2"), .setName(NodeID(3), "mq-3"),
         ]
         for command in commands {
             let version = rig.machine.nodeRegistry.version
@@ -230,6 +231,7 @@ struct NodeRegistryTests {
         let registry = rig.machine.nodeRegistry
         #expect(registry.voters(of: .inbox) == 5 && registry.voters(of: .dist) == 3)
         #expect(registry.isBalancerPaused && registry[NodeID(2)]?.zone == "west")
+        #expect(registry[NodeID(2)]?.name == "mq-2" && registry[NodeID(3)]?.name == "mq-3")
         rig.reload()
         #expect(rig.machine.nodeRegistry == registry)
         var writer = ByteWriter(capacity: 256)

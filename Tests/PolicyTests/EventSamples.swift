@@ -106,7 +106,6 @@ let eventSamples: [(name: String, event: Event)] = [
     ("STALE_SERVED", .node(.staleServed(topic: "x"))),
     ("SETTINGS_CHANGED", .node(.settingsChanged(settings: ["x"]))),
     ("RELOADED", .node(.reloaded(subject: "x"))),
-    ("AUDIT", .node(.audit(AuditEvent(method: "x", target: "x", status: 1)))),
     ("RELOAD_FAILED", .node(.reloadFailed(subject: "x", reason: "x"))),
     ("CERTIFICATE_EXPIRING", .node(.certificateExpiring(path: "x", days: 1))),
     ("ACCEPT_PAUSED", .node(.acceptPaused(listener: "x", reason: "x"))),
@@ -128,4 +127,18 @@ let eventSamples: [(name: String, event: Event)] = [
                     action: "x", range: "x", reason: "x", outcome: "x", source: "x", target: "x",
                     load: 1, bytes: 1, keys: 1, sourceAmount: 1, targetAmount: 1)))
     ),
+    ("AUDIT", .node(.audit(AuditEvent(method: "x", target: "x", status: 1)))),
+    ("NODE_JOINED", .node(.cluster(.joined(member)))),
+    ("NODE_STOPPING", .node(.cluster(.stopping(member)))),
+    ("NODE_DOWN", .node(.cluster(.down(member, .silent)))),
+    ("NODE_BACK", .node(.cluster(.back(member)))),
+    ("NODE_DRAINED", .node(.cluster(.drained(member)))),
+    ("NODE_UNDRAINED", .node(.cluster(.undrained(member)))),
+    ("NODE_LEAVING", .node(.cluster(.leaving(member)))),
+    ("NODE_LEFT", .node(.cluster(.left(member)))),
+    ("NODE_EVICTED", .node(.cluster(.evicted(member)))),
+    ("QUORUM_LOST", .node(.cluster(.quorumLost(ranges: 1, total: 1, unreachable: [member])))),
+    ("QUORUM_REGAINED", .node(.cluster(.quorumRegained(seconds: 1)))),
 ]
+
+private let member = ClusterEvent.Member(id: 1, name: "x", address: "x")

@@ -26,6 +26,10 @@ struct EventTests {
         #expect(record.logLine.hasPrefix(name + " tenant=acme client='c' user='u'"))
         #expect(record.json.hasPrefix("{\"time\":1,\"type\":\"\(name)\""))
         for field in event.fields { #expect(record.json.contains("\"\(field.name)\":")) }
+        let names = ["time", "level", "message", "eventCount"] + record.logFields.map(\.name)
+        // These events are never about a client, and have a field of the same name.
+        let ownFields: [EventKind] = [.acceptPaused, .acceptResumed]
+        #expect(Set(names).count == names.count || ownFields.contains(event.kind))
     }
 
     @Test("the samples cover every event kind once")
@@ -124,8 +128,8 @@ struct EventTests {
     func logLimit() {
         let lines = Guarded<[String]>([])
         let now = Guarded(Instant(nanoseconds: 5_000_000_000))
-        let sink = LogEventSink(atLeast: .info, clock: { now.withLock { $0 } }) { _, line in
-            lines.withLock { $0.append(line) }
+        let sink = LogEventSink(atLeast: .info, clock: { now.withLock { $0 } }) { line in
+            lines.withLock { $0.append(line.text) }
         }
         let record = EventRecord(
             milliseconds: 0, tenant: "t", subject: nil, event: .disconnect(.byServer))

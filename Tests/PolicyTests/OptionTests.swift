@@ -95,6 +95,8 @@ struct OptionTests {
         ("fsync", "off", true), ("fsync", "maybe", false), ("dataDirectory", "/var/lib/apus", true),
         ("log.level", "debug", true), ("log.level", "loud", false),
         ("cluster.voters", "5", true), ("cluster.voters", "2", false),
+        ("node.name", "edge-1.example", true), ("node.name", "17", false),
+        ("node.name", "self", false), ("node.name", "a,b", false), ("node.name", "a:1", false),
         ("cluster.zone", "eu-west-1a", true), ("cluster.zone", "rack 7", false),
         ("cluster.ranges.inbox", "1", true), ("cluster.ranges.inbox", "1025", false),
         ("cluster.ranges.dist", "auto", true), ("cluster.ranges.retain", "-1", false),

@@ -242,7 +242,7 @@ struct CtlTests {
     func failures() throws {
         #expect(try ctl("cluster status", at: "a", ends: 2).contains("cannot connect"))
         try ctl("cluster status --url https://localhost", at: "a", ends: 64)
-        try ctl("cluster recover --lost 1,x", at: "a", ends: 64)
+        try ctl("cluster recover --lost 1,0", at: "a", ends: 64)
         let (keys, file) = (directory.file("keys"), directory.file("key"))
         let maker = try ChildProcess(path: ServeTests.program, arguments: ["apikey", keys, "me"])
         #expect(maker.waitForExit() == 0)

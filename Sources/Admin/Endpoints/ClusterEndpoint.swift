@@ -39,21 +39,21 @@ enum ClusterEndpoint {
     static func drain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.queryOrThrow(
-            .nodeDrain(try node(of: request), isDrained: true))
+            .nodeDrain(try await node(of: request), isDrained: true))
         return APIResponse(status: .accepted, contentType: nil)
     }
 
     static func undrain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.queryOrThrow(
-            .nodeDrain(try node(of: request), isDrained: false))
+            .nodeDrain(try await node(of: request), isDrained: false))
         return .nothing
     }
 
     /// Removes a running node: other nodes take over its data and work, then its process exits.
     static func leave(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        _ = try await request.client.queryOrThrow(.nodeLeave(try node(of: request)))
+        _ = try await request.client.queryOrThrow(.nodeLeave(try await node(of: request)))
         return APIResponse(status: .accepted, contentType: nil)
     }
 
@@ -62,16 +62,16 @@ enum ClusterEndpoint {
     static func remove(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("force")
         let isForced = try request.flag("force") ?? false
-        let node = try node(of: request)
+        let node = try await node(of: request)
         _ = try await request.client.queryOrThrow(.nodeRemove(node, isForced: isForced))
         return .nothing
     }
 
-    private static func node(of request: AdminRequest) throws(Problem) -> NodeID {
-        guard let id = UInt64(request.parameters[0]) else {
+    private static func node(of request: AdminRequest) async throws(Problem) -> NodeID {
+        guard let id = try await NodeReference(request.parameters[0]).find(request.client) else {
             throw .notFound("node '\(request.parameters[0])'")
         }
-        return NodeID(id)
+        return id
     }
 }
 
@@ -82,12 +82,13 @@ private struct NodeList: Encodable {
 
 private struct NodeSummary: Encodable {
     let id: UInt64
-    let address, state, version, clientAddress: String
+    let name, address, state, version, clientAddress: String
     let isAnswering, isDrained, isReachable: Bool
     let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
 
     init(_ node: AdminNode) {
         id = node.node.rawValue
+        name = node.name
         address = node.address
         state = "\(node.state)"
         version = node.itself.version

@@ -24,7 +24,7 @@ enum RangeEndpoint {
     }
 
     private struct TransferBody: Decodable {
-        let node: Int?
+        let node: NodeReference?
     }
 
     private struct TransferResult: Encodable {
@@ -69,11 +69,11 @@ enum RangeEndpoint {
     static func transfer(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let body = try request.decode(TransferBody.self)
-        guard let id = try body.node.checked("node", 1...Int.max) else {
-            throw .member("node", "the ID of a voter of the range")
+        guard let target = body.node, target != .id(0) else {
+            throw .member("node", "the ID or name of a voter of the range")
         }
-        let node = NodeID(UInt64(id))
-        request.audit.describe("to node \(id)")
+        let node = try await target.resolve(request.client)
+        request.audit.describe("to node \(node.rawValue)")
         let range = try await range(of: request)
         let outcome = try await request.client.change(range.id, .transfer(to: node))
         if let problem = Problem(outcome, of: range) { throw problem }

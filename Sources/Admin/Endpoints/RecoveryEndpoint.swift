@@ -9,7 +9,7 @@ enum RecoveryEndpoint {
     ]
 
     private struct Body: Decodable {
-        let lostNodes: [Int]?
+        let lostNodes: [NodeReference]?
         let acceptDataLoss: Bool?
     }
 
@@ -29,7 +29,8 @@ enum RecoveryEndpoint {
         try request.allowQuery()
         let body = try request.decode(Body.self)
         let recovery = RecoveryRequest(
-            lost: try lostNodes(body.lostNodes ?? []), acceptsDataLoss: body.acceptDataLoss ?? false
+            lost: try await lostNodes(body.lostNodes ?? [], request.client),
+            acceptsDataLoss: body.acceptDataLoss ?? false
         )
         request.audit.describe(
             (recovery.acceptsDataLoss ? "" : "dry run, ") + "lost nodes \(body.lostNodes ?? [])")
@@ -62,11 +63,16 @@ enum RecoveryEndpoint {
         }
     }
 
-    private static func lostNodes(_ ids: [Int]) throws(Problem) -> Set<NodeID> {
-        guard ids.allSatisfy({ $0 > 0 }), (1...RangeLimits.replicasMax).contains(ids.count) else {
-            throw .member("lostNodes", "a list of 1 to \(RangeLimits.replicasMax) node IDs")
+    private static func lostNodes(
+        _ nodes: [NodeReference], _ client: AdminClient
+    ) async throws(Problem) -> Set<NodeID> {
+        guard !nodes.contains(.id(0)), (1...RangeLimits.replicasMax).contains(nodes.count) else {
+            throw .member(
+                "lostNodes", "a list of 1 to \(RangeLimits.replicasMax) node IDs or names")
         }
-        return Set(ids.map { NodeID(UInt64($0)) })
+        var ids: Set<NodeID> = []
+        for node in nodes { ids.insert(try await node.resolve(client)) }
+        return ids
     }
 
     private static func problem(_ response: RecoveryResponse) -> Problem? {

@@ -21,7 +21,7 @@ enum SessionEndpoint {
 
     /// Lists the sessions that have a selected subscription, each with those subscriptions.
     static func subscribers(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        var search = try SessionSearch(request)
+        var search = try await SessionSearch(request)
         search.list.search.listsSubscriptions = true
         if request.query("filter") == nil, request.query("topic") == nil {
             search.list.search.requireSubscription()

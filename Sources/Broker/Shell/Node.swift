@@ -102,6 +102,8 @@ package struct NodeOptions: Sendable {
     package var copiesMax = NodeRegistry.defaultCopies
     /// This node's failure domain, or empty.
     package var zone = ""
+    /// The name by which operators know this node.
+    package var name = ""
     /// Fault injection in the range hosts, for tests. The rate is in percent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// The number of trie nodes that a range visits for one page of a topic's routes.
@@ -337,6 +339,7 @@ extension NodeOptions {
         options.votersMax = votersMax
         options.copiesMax = copiesMax
         options.zone = zone
+        options.name = name
         options.peerDirectory = peerDirectory
         return Worker(
             port: port,

@@ -66,7 +66,12 @@ extension NodeOptions {
         return GossipPart(options) { event in
             switch event {
             case .member(let member, _), .metadata(let member):
-                if member.node != id { peerDirectory[member.node] = NodeMetadataKeys.node(member) }
+                guard member.node != id else { break }
+                var peer = NodeMetadataKeys.node(member)
+                // Keep the announcement: the node may be back before a worker has seen it.
+                peer.announcedStop =
+                    member.state == .left ? member.epoch : peerDirectory[member.node]?.announcedStop
+                peerDirectory[member.node] = peer
             case .forgotten(let node): peerDirectory[node] = nil
             case .warning(let warning): notice("gossip: \(warning)")
             case .joined, .hasLeft: break

@@ -24,6 +24,8 @@ extension NodeOptions {
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
         rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
         zone = configuration.cluster.zone
+        name = configuration.nodeName
+        if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
         if !configuration.gathersEvents { loops.gatherMax = .zero }
         // Each listener has its own limit.
         loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }

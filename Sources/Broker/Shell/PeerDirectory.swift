@@ -21,6 +21,8 @@ package final class PeerDirectory: Sendable {
         /// Whether the node's disk is full, so that it cannot store more as a replica for other
         /// nodes either.
         package var isDiskFull = false
+        /// The last epoch in which the node announced an orderly shutdown.
+        package var announcedStop: LivenessEpoch?
 
         package init(version: String = "", clientAddress: String = "") {
             self.version = version

@@ -21,6 +21,7 @@ extension WorkerShell: LinkOwner {
         switch event {
         case .reachable(let node, let epoch):
             worker.peerChanged(node, to: epoch)
+            worker.cluster.membership.recordLink(to: node, epoch)
             worker.sendNodeRegistry(to: node)
         case .ended(let node, let epoch):
             // Discard the mail that was waiting for room, because it was addressed to the process
@@ -41,7 +42,7 @@ extension WorkerShell: LinkOwner {
         case .refusedBy(_, let verdict, _): if verdict == .removed { options.isRemoved() }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
-            options.notice("no link to node \(node.rawValue): \(failure)")
+            worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
         case .misaddressed: break
         }
     }

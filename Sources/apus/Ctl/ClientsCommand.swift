@@ -13,7 +13,8 @@ struct ClientsCommand: ParsableCommand {
         @Option(help: "Only client IDs that begin with this text.") var prefix: String?
         @Option(help: "Only clients of this user.") var user: String?
         @Option(help: "Only clients connected from this address or network.") var address: String?
-        @Option(help: "Only clients connected to the node with this ID.") var node: Int?
+        @Option(help: "Only clients connected to the node with this name or ID.")
+        var node: String?
 
         var isEmpty: Bool { prefix == nil && user == nil && address == nil && node == nil }
     }
@@ -37,7 +38,7 @@ struct ClientsCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("sessions").with([
                 "prefix": selection.prefix, "user": selection.user, "address": selection.address,
-                "node": selection.node.map { "\($0)" }, "filter": filter, "topic": topic,
+                "node": selection.node, "filter": filter, "topic": topic,
                 "online": presence.map { "\($0 == .online)" },
             ])
             return try page.list(
@@ -117,7 +118,7 @@ struct ClientsCommand: ParsableCommand {
             let body = JSONValue.fields([
                 "clientIDs": clientIDs.isEmpty ? nil : .list(clientIDs.map(JSONValue.text)),
                 "prefix": selection.prefix.json, "user": selection.user.json,
-                "address": selection.address.json, "node": selection.node.map(JSONValue.integer),
+                "address": selection.address.json, "node": selection.node.json,
                 "all": all ? .flag(true) : nil, "serverReference": redirect.json,
                 "tenant": tenant.tenant.json,
             ])

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import Policy
 
 /// `apus ctl cluster`: commands for the cluster as a whole.
 struct ClusterCommand: ParsableCommand {
@@ -17,10 +18,11 @@ struct ClusterCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.GET, "cluster/nodes")
             let head = [
-                "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION",
+                "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION", "NAME",
             ]
             let fields = [
                 "address", "clients", "rangesLed", "rangesVoted", "rangesFollowed", "version",
+                "name",
             ]
             let rows: [[String]] = try response.items("nodes").map { node in
                 [node.cell("id"), Self.state(of: node)] + fields.map(node.cell)
@@ -105,7 +107,9 @@ struct ClusterCommand: ParsableCommand {
             abstract: "Recover ranges that have permanently lost their majority. May lose data.",
             discussion: "Without --accept-data-loss, this is a dry run.")
 
-        @Option(help: ArgumentHelp("The nodes that will never return.", valueName: "id[,id]"))
+        @Option(
+            help: ArgumentHelp(
+                "The names or IDs of the nodes that will never return.", valueName: "node[,node]"))
         var lost: [String]
 
         @Flag(help: "Recover, and accept losing data that only the lost nodes had.")
@@ -117,10 +121,13 @@ struct ClusterCommand: ParsableCommand {
             var ids: [JSONValue] = []
             for word in lost.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) })
             {
-                guard let id = Int(word), id > 0 else {
-                    throw CtlError(.usage, "--lost: '\(word)' is not a node id")
+                if let id = Int(word), id > 0 {
+                    ids.append(.integer(id))
+                } else if NodeName.isValid(String(word)) {
+                    ids.append(.text(String(word)))
+                } else {
+                    throw CtlError(.usage, "--lost: '\(word)' is not a node id or name")
                 }
-                ids.append(.integer(id))
             }
             let response = try client.send(
                 .POST, "cluster/recover",

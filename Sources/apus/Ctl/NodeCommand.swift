@@ -111,20 +111,25 @@ struct NodeCommand: ParsableCommand {
 
 /// The argument that selects the target node of a subcommand.
 struct NodeArgument: ParsableArguments {
-    @Argument(help: "Node ID or address from 'cluster status', or 'self' for the node at --url.")
+    @Argument(
+        help: "Node name, ID or address from 'cluster status', or 'self' for the node at --url.")
     var node: String
 
     func find(_ client: APIClient) throws(CtlError) -> ListedNode {
         let found = try ListedNode.all(client).filter {
             node == "self"
-                ? $0.isAnswering : [$0.json.cell("id"), $0.json.cell("address")].contains(node)
+                ? $0.isAnswering
+                : [$0.json.cell("id"), $0.json.cell("address"), $0.name].contains(node)
         }
-        guard let first = found.first else {
+        guard let first = found.first, !node.isEmpty else {
             throw CtlError(.refused, "the cluster has no node '\(node)'")
         }
-        // A new node may have the address of the dead one that it replaces.
+        // A new node may have the name or address of the dead one that it replaces.
         guard found.count == 1 else {
-            throw CtlError(.refused, "several nodes have the address \(node); specify the node ID")
+            let kind = first.name == node ? "name" : "address"
+            let ids = found.map { $0.json.cell("id") }.joined(separator: ", ")
+            throw CtlError(
+                .refused, "several nodes have the \(kind) \(node); specify the node ID: \(ids)")
         }
         return first
     }
@@ -139,6 +144,7 @@ struct ListedNode {
     }
 
     var id: JSONValue { json["id"] ?? .null }
+    var name: String { json["name"]?.text ?? "" }
     var path: String { "cluster/nodes/" + json.cell("id") }
     var isAnswering: Bool { json["isAnswering"]?.flag == true }
     var isInService: Bool { json["state"] == "up" && json["isDrained"]?.flag == false }

@@ -74,8 +74,9 @@ enum BulkEndpoint {
             total = closed.count { $0 }
             return .json(BulkProgress(total, nil))
         }
+        let node = try await body.node?.resolve(client)
         try list.select(
-            prefix: body.prefix, user: body.user, address: body.address, node: body.node,
+            prefix: body.prefix, user: body.user, address: body.address, node: node,
             code: "memberInvalid")
         var cursor: PageCursor? = try PageCursor(body.cursor)
         let end = client.limit(DataLimits.bulkTime)
@@ -124,7 +125,7 @@ private struct RetainedExpiryBody: Decodable {
 private struct DisconnectBody: Decodable {
     let tenant, prefix, user, address, serverReference, cursor: String?
     let clientIDs: [String]?
-    let node: UInt64?
+    let node: NodeReference?
     let all, permanent: Bool?
 
     /// The selected clients, for the audit event.

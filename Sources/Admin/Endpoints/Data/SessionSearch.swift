@@ -12,18 +12,16 @@ struct SessionSearch: Sendable {
     private let start: PageCursor
 
     /// Reads the conditions, the limit and the cursor from the query string.
-    init(_ request: AdminRequest) throws(Problem) {
+    init(_ request: AdminRequest) async throws(Problem) {
         try request.allowQuery(
             "tenant", "prefix", "online", "user", "address", "node", "filter", "topic", "limit",
             "cursor")
         list = AdminList(tenant: try request.tenant())
-        let node = request.query("node").map { UInt64($0) }
-        guard node != .some(nil) else {
-            throw .badRequest("queryInvalid", "'node' must be a node ID")
-        }
+        let reference = request.query("node").map { NodeReference($0) }
+        let node = try await reference?.resolve(request.client, code: "queryInvalid")
         try list.select(
             prefix: request.query("prefix"), user: request.query("user"),
-            address: request.query("address"), node: node ?? nil, code: "queryInvalid")
+            address: request.query("address"), node: node, code: "queryInvalid")
         if let online = try request.flag("online") { list.presence = online ? .online : .offline }
         try list.select(filter: request.query("filter"), topic: request.query("topic"))
         list.limit = try request.limit()
@@ -94,7 +92,7 @@ struct SessionSearch: Sendable {
 extension AdminList {
     /// Sets the conditions on clients. `code` is the error code for an invalid one.
     mutating func select(
-        prefix: String?, user: String?, address: String?, node: UInt64?, code: String
+        prefix: String?, user: String?, address: String?, node: NodeID?, code: String
     ) throws(Problem) {
         for (name, text) in [("prefix", prefix), ("user", user)]
         where (text?.utf8.count ?? 0) > UInt16.max {
@@ -102,7 +100,7 @@ extension AdminList {
         }
         pattern = Array((prefix ?? "").utf8)
         search.user = user.map { Array($0.utf8) }
-        search.node = node.map { NodeID($0) }
+        search.node = node
         guard let address else { return }
         guard let network = IPNetwork(address) else {
             throw .badRequest(

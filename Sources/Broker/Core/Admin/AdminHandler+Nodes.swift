@@ -20,7 +20,8 @@ extension AdminHandler {
         itself.clients = UInt32(clamping: worker.nodeLoad.clients)
         return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
             AdminNode(
-                node: node, address: known.address?.description ?? "", epoch: known.epoch,
+                node: node, name: node == worker.address.node ? worker.options.name : known.name,
+                address: known.address?.description ?? "", epoch: known.epoch,
                 state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
                 isAnswering: node == worker.address.node, isDrained: known.isDrained,
                 isReachable: isReachable(node),

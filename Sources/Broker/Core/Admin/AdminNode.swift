@@ -11,6 +11,8 @@ package struct AdminNode: Equatable, Sendable {
     }
 
     package var node: NodeID
+    /// Empty until the node has registered its name.
+    package var name: String
     /// The address at which the node listens for other nodes; empty for a standalone node.
     package var address: String
     /// The node epoch, which identifies the current start of the node.
@@ -34,6 +36,7 @@ package struct AdminNode: Equatable, Sendable {
 extension AdminNode {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: node.rawValue)
+        writer.append(text: name)
         writer.append(text: address)
         writer.append(bigEndian: epoch.rawValue)
         writer.append(state.rawValue)
@@ -51,6 +54,7 @@ extension AdminNode {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         node = NodeID(try reader.readUInt64(bytes))
+        name = try reader.text(bytes)
         address = try reader.text(bytes)
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
         guard let state = State(rawValue: try reader.readUInt8(bytes)) else {

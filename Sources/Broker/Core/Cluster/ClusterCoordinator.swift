@@ -15,6 +15,10 @@ struct ClusterCoordinator {
     var sessionBuckets = SessionBuckets()
     /// A proposal to register this node's address is in flight.
     private(set) var isRegistering = false
+    /// A proposal to register this node's name is in flight.
+    var isRegisteringName = false
+    var membership = MembershipWatch()
+    var quorum = QuorumWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.
     private(set) var isRecovering = false
 

@@ -9,6 +9,8 @@ enum NodeRegistryTask {
     case own
     /// This node is registering its zone.
     case zone
+    /// This node is registering its name.
+    case name
     /// A node is asking to join. It retries by itself if necessary.
     case guest
     /// An admin request, identified by its ticket.
@@ -43,6 +45,7 @@ extension Worker {
         updateDrainState()
         registerOwnAddress()
         registerOwnZone()
+        reviewMembership()
     }
 
     /// The options of this node that the cluster overrides. Only the first worker reports them.
@@ -147,6 +150,7 @@ extension Worker {
             // A successful change comes back as a registry update. If there was no response, retry.
             if response == nil { registerOwnAddress() }
         case .zone: if response == nil { registerOwnZone() }
+        case .name: cluster.isRegisteringName = false
         case .guest: break
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))

@@ -103,14 +103,13 @@ extension Worker {
             }
         let option =
             switch code {
-            case .banned: "authentication.banFile"
             case .badUserNameOrPassword: "authentication.passwordFile"
             case .serverBusy: "authentication.hashQueue"
             default: "authentication.order"  // foreign enum: any code of an authenticator
             }
-        refuseConnect(
-            session, index, code, .channel(event),
-            because: EventCause(refusal.text, refusal.option ?? option))
+        var cause = EventCause(refusal.text, refusal.option ?? option)
+        cause.options.removeAll(where: \.isEmpty)
+        refuseConnect(session, index, code, .channel(event), because: cause)
     }
 
     /// Handles AUTH from the client: the next step of an exchange, or the start of a

@@ -11,6 +11,7 @@ extension Worker {
         guard let update = try? LeaseUpdate(body) else { return }
         if update.range == .system, update.until != .zero {
             clock.synchronize(with: update)
+            cluster.quorum.recordLease()
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             renewCacheLeases()
             // A response to a request may have changed the range map.

@@ -28,6 +28,8 @@ package struct WorkerOptions: Sendable {
     package var copiesMax = NodeRegistry.defaultCopies
     /// This node's failure domain, or empty.
     package var zone = ""
+    /// This node's name. A node without one reports no cluster events.
+    package var name = ""
     package var peerDirectory = PeerDirectory()
 
     package init(

@@ -33,6 +33,8 @@ package struct NodeRegistry: Equatable, Sendable {
         package var isDrained = false
         /// The node's failure domain (`cluster.zone`), or empty if it has named none.
         package var zone = ""
+        /// The node's name (`node.name`), or empty until it has registered one. Not unique.
+        package var name = ""
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -62,8 +64,8 @@ package struct NodeRegistry: Equatable, Sendable {
     /// The log position of the last change. A registry with a higher version is newer.
     package private(set) var version: UInt64 = 0
     private(set) var settings = ClusterSettings()
-    /// The longest name of a zone, in bytes.
-    package static let zoneBytesMax = 63
+    /// The longest name of a zone or a node, in bytes.
+    package static let nameBytesMax = 63
 
     package init() {}
 
@@ -187,6 +189,9 @@ package struct NodeRegistry: Equatable, Sendable {
         case .setZone(let node, let zone):
             guard let known = nodes[node], known.standing != .gone else { return .unknown }
             if known.zone != zone { change(node, at: position) { $0.zone = zone } }
+        case .setName(let node, let name):
+            guard let known = nodes[node], known.standing != .gone else { return .unknown }
+            if known.name != name { change(node, at: position) { $0.name = name } }
         case .setVoters(let store, let count): return setVoters(of: store, to: count, at: position)
         case .setBalancerPaused(let isPaused):
             guard isPaused != isBalancerPaused else { return .done }
@@ -268,7 +273,8 @@ package struct NodeRegistry: Equatable, Sendable {
 ///   copies u8 | settings, if any have been changed: see `ClusterSettings`
 ///   node's record: epoch u64 | flags u8 | status u8 | position u64 | address: length u16, text
 ///                  zone, if flag 4 is set: length u16, text
-///   flags:         1 is fenced, 2 is drained, 4 has a zone
+///                  name, if flag 8 is set: length u16, text
+///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name
 /// ```
 extension NodeRegistry {
     package static let formatVersion: UInt8 = 1
@@ -305,11 +311,13 @@ extension NodeRegistry {
 extension NodeRegistry.Node {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: epoch.rawValue)
-        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | (zone.isEmpty ? 0 : 4))
+        let texts: UInt8 = (zone.isEmpty ? 0 : 4) | (name.isEmpty ? 0 : 8)
+        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | texts)
         writer.append(standing.rawValue)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
         if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
+        if !name.isEmpty { writer.append(lengthPrefixed16: Array(name.utf8)) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -323,7 +331,8 @@ extension NodeRegistry.Node {
         self.standing = standing
         changedAt = try reader.readUInt64(bytes)
         address = try reader.readAddress(bytes)
-        if flags & 4 != 0 { zone = try reader.readZone(bytes) }
+        if flags & 4 != 0 { zone = try reader.readName(bytes) }
+        if flags & 8 != 0 { name = try reader.readName(bytes) }
     }
 }
 
@@ -341,10 +350,10 @@ extension ByteReader {
         (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.defaultCopies
     }
 
-    mutating func readZone(_ bytes: RawSpan) throws(ByteShortage) -> String {
-        let zone = String(decoding: bytes.array(try takeLengthPrefixed16(bytes)), as: UTF8.self)
-        guard zone.utf8.count <= NodeRegistry.zoneBytesMax else { throw ByteShortage() }
-        return zone
+    mutating func readName(_ bytes: RawSpan) throws(ByteShortage) -> String {
+        let name = String(decoding: bytes.array(try takeLengthPrefixed16(bytes)), as: UTF8.self)
+        guard name.utf8.count <= NodeRegistry.nameBytesMax else { throw ByteShortage() }
+        return name
     }
 
     package mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> ListenAddress? {

@@ -6,6 +6,7 @@ import Base
 ///   version u8 = 1 | kind u8 | node u64 | address (admit) or is drained u8 (drain)
 ///   bootstrap:  ... kind u8 | voters u8 | count u16, node u64 and address each | copies u8
 ///   set zone:   ... kind u8 | node u64 | zone: length u16, text
+///   set name:   ... kind u8 | node u64 | name: length u16, text
 ///   set voters: ... kind u8 | store u8 | voters u8
 ///   set paused: ... kind u8 | is paused u8
 /// ```
@@ -27,6 +28,8 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     case drain(NodeID, isDrained: Bool)
     /// Records a node's zone. Each node proposes its own.
     case setZone(NodeID, String)
+    /// Records a node's name. Each node proposes its own.
+    case setName(NodeID, String)
     /// Changes the number of voters of each range of a store. `NodeRegistry.refusal(ofVoters:)`
     /// gives the reason for a refusal; the response is then `malformed` or `last`.
     case setVoters(StoreKind, Int)
@@ -39,6 +42,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
 
     private enum Kind: UInt8 {
         case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
+        case setName
     }
 
     package static func == (left: NodeRegistryCommand, right: NodeRegistryCommand) -> Bool {
@@ -84,6 +88,10 @@ package enum NodeRegistryCommand: Equatable, Sendable {
             writer.append(Kind.setZone.rawValue)
             writer.append(bigEndian: node.rawValue)
             writer.append(lengthPrefixed16: Array(zone.utf8))
+        case .setName(let node, let name):
+            writer.append(Kind.setName.rawValue)
+            writer.append(bigEndian: node.rawValue)
+            writer.append(lengthPrefixed16: Array(name.utf8))
         case .setVoters(let store, let count):
             writer.append(Kind.setVoters.rawValue)
             writer.append(store.rawValue)
@@ -118,7 +126,10 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         case .left: self = .left(NodeID(try reader.readUInt64(bytes)))
         case .setZone:
             let node = NodeID(try reader.readUInt64(bytes))
-            self = .setZone(node, try reader.readZone(bytes))
+            self = .setZone(node, try reader.readName(bytes))
+        case .setName:
+            let node = NodeID(try reader.readUInt64(bytes))
+            self = .setName(node, try reader.readName(bytes))
         case .setVoters:
             guard let store = StoreKind(rawValue: try reader.readUInt8(bytes)) else {
                 throw ByteShortage()

@@ -95,6 +95,7 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     public var reasonCode: UInt8
     public var text: String
     /// The option that the log names as the cause, if it is not the usual one for `reasonCode`.
+    /// Empty if no option is the cause.
     package var option: String?
 
     public init(reasonCode: UInt8, text: String) {

@@ -65,6 +65,14 @@ public enum EventValue: Equatable, Sendable {
         case .list(let items): "[" + items.map(\.quotedForLog).joined(separator: " ") + "]"
         }
     }
+
+    var truncatedForLog: EventValue {
+        switch self {
+        case .text(let text): .text(text.truncatedForLog)
+        case .list(let items): .list(items.map(\.truncatedForLog))
+        case .number, .flag: self
+        }
+    }
 }
 
 /// The client that an event concerns.
@@ -88,14 +96,18 @@ extension String {
     /// have 65,535.
     private static let loggedScalarsMax = 1_024
 
+    fileprivate var truncatedForLog: String {
+        let shown = unicodeScalars.prefix(Self.loggedScalarsMax)
+        return shown.endIndex == unicodeScalars.endIndex ? self : String(shown) + "..."
+    }
+
     /// The text in single quotes, escaped so that it cannot end the quotes or the line.
     var quotedForLog: String {
-        let shown = unicodeScalars.prefix(Self.loggedScalarsMax)
         var quoted = "'"
-        for scalar in String(shown).escapedForLog.unicodeScalars {
+        for scalar in truncatedForLog.escapedForLog.unicodeScalars {
             if scalar == "'" { quoted += "\\" }
             quoted.unicodeScalars.append(scalar)
         }
-        return quoted + (shown.endIndex == unicodeScalars.endIndex ? "'" : "...'")
+        return quoted + "'"
     }
 }

@@ -121,4 +121,15 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case clusterConfigurationDiffers
     case balancerDecision
     case audit
+    case nodeJoined
+    case nodeStopping
+    case nodeDown
+    case nodeBack
+    case nodeDrained
+    case nodeUndrained
+    case nodeLeaving
+    case nodeLeft
+    case nodeEvicted
+    case quorumLost
+    case quorumRegained
 }

@@ -80,6 +80,26 @@ public struct EventRecord: Equatable, Sendable {
         return line
     }
 
+    /// Every value of `logLine` under its name, for the JSON log. Texts are truncated as in the
+    /// line.
+    package var logFields: [(name: String, value: EventValue)] {
+        var context: [(name: String, text: String)] = [("tenant", tenant)]
+        if let subject {
+            context += [
+                ("client", subject.clientID), ("user", subject.user), ("peer", subject.peer),
+                ("listener", subject.listener),
+            ]
+        }
+        var all: [(name: String, value: EventValue)] = [("event", .text(event.kind.name))]
+        for (name, text) in context where !text.isEmpty || name == "client" {
+            all.append((name, .text(text)))
+        }
+        all += fields
+        if count > 1 { all.append(("eventCount", .number(count))) }
+        if count > 1, isOfSeveralClients { all.append(("severalClients", .flag(true))) }
+        return all.map { ($0.name, $0.value.truncatedForLog) }
+    }
+
     /// The record as one JSON object.
     public var json: String {
         var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""

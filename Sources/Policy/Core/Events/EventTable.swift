@@ -150,6 +150,17 @@ package enum EventTable {
         row(.clusterConfigurationDiffers, "CLUSTER_CONFIGURATION_DIFFERS", .node, .warning),
         row(.balancerDecision, "BALANCER_DECISION", .node, .notice),
         row(.audit, "AUDIT", .node, .notice),
+        row(.nodeJoined, "NODE_JOINED", .node, .notice),
+        row(.nodeStopping, "NODE_STOPPING", .node, .notice),
+        row(.nodeDown, "NODE_DOWN", .node, .warning),
+        row(.nodeBack, "NODE_BACK", .node, .notice),
+        row(.nodeDrained, "NODE_DRAINED", .node, .notice),
+        row(.nodeUndrained, "NODE_UNDRAINED", .node, .notice),
+        row(.nodeLeaving, "NODE_LEAVING", .node, .notice),
+        row(.nodeLeft, "NODE_LEFT", .node, .notice),
+        row(.nodeEvicted, "NODE_EVICTED", .node, .notice),
+        row(.quorumLost, "QUORUM_LOST", .node, .error),
+        row(.quorumRegained, "QUORUM_REGAINED", .node, .warning),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -25,6 +25,8 @@ package struct LogFolder: Sendable {
     package struct Line: Equatable, Sendable {
         package var level: EventLevel
         package var text: String
+        /// The event, or the summary, that `text` describes.
+        package var record: EventRecord
     }
 
     private struct Category: Hashable {
@@ -71,6 +73,8 @@ package struct LogFolder: Sendable {
         if record.event.kind == .rangeRecovered { return Self.line(record) }
         // The balancer limits its own rate, and each decision has different numbers.
         if record.event.kind == .balancerDecision { return Self.line(record) }
+        // Each change of the cluster happens once, and a summary would lose the node's name.
+        if case .node(.cluster) = record.event { return Self.line(record) }
         // A summary would lose who changed what.
         if case .node(.audit(let audit)) = record.event, !audit.isFoldable {
             return Self.line(record)
@@ -162,6 +166,6 @@ package struct LogFolder: Sendable {
             shown.subject = nil
             note = " (sum over several clients)"
         }
-        return Line(level: record.level, text: shown.logLine + note)
+        return Line(level: record.level, text: shown.logLine + note, record: shown)
     }
 }

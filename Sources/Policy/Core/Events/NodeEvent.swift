@@ -11,6 +11,7 @@ public enum NodeEvent: Equatable, Sendable {
     case overloadStarted(resource: String, value: Int, limit: Int)
     case overloadEnded(resource: String)
     case balancerDecision(BalancerEvent)
+    case cluster(ClusterEvent)
     /// A range that lost its quorum was recovered from this node's replica. Entries after
     /// `lastIndex` are lost. An index of 0 means that no replica survived and the range restarts
     /// empty.
@@ -45,6 +46,7 @@ public enum NodeEvent: Equatable, Sendable {
                 ]
             )
         case .balancerDecision(let decision): decision.described
+        case .cluster(let event): event.described
         case .overloadEnded(let resource):
             (.overloadEnded, [("resource", .text(resource))])
         case .rangeRecovered(let range, let lastIndex):

@@ -53,6 +53,8 @@ package struct Configuration: Equatable, Sendable {
         case refuse
     }
 
+    /// Empty means the host's name.
+    package var nodeName = ""
     package var dataDirectory = "./data"
     package var storage = Storage.disk
     /// The number of event loops. 0 means one per processor available to the process.

@@ -52,6 +52,11 @@ package enum OptionTable {
     ]
 
     private static let clusterRows: [OptionRow<Configuration>] = [
+        .text(
+            "node.name", \.nodeName,
+            "up to 63 letters, digits, `.`, `-` and `_`; not a number or `self`", .restart,
+            "The name of this node in the log, the API and `apus ctl`. Defaults to the host name.",
+            where: { NodeName.isValid($0) }),
         .list(
             "cluster.nodes", \.cluster.nodes, "addresses or names with a port", .restart,
             "The `links` addresses of all initial members of a new cluster. Must be the same on "

@@ -9,6 +9,11 @@ enum BanSource {
     func describe(_ text: String) -> String {
         self == .store ? text + " in the cluster's stored bans; see 'apus ctl bans list'" : text
     }
+
+    /// No option governs a stored ban.
+    func refusal(_ text: String) -> AuthenticationRefusal {
+        .banned(describe(text)).naming(option: self == .file ? "authentication.banFile" : "")
+    }
 }
 
 /// Wraps an authenticator and rejects banned clients. Bans that need no verified identity are
@@ -25,7 +30,7 @@ struct BanningAuthenticator: Authenticator {
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         if let source = bansRequest(request) {
-            return .refused(.banned(source.describe("banned by client ID or address")))
+            return .refused(source.refusal("banned by client ID or address"))
         }
         let check = BanCheck(
             clientID: request.clientID, address: request.address, bans: bansClient)
@@ -46,7 +51,7 @@ private struct BanCheck: Sendable {
         case .accepted(let principal, _):
             let identity = ClientIdentity(
                 principal, clientID: clientID, address: address)
-            return bans(identity).map { .refused(.banned($0.describe("banned by name"))) } ?? result
+            return bans(identity).map { .refused($0.refusal("banned by name")) } ?? result
         case .challenge(let data, let exchange):
             return .challenge(data: data, Exchange(inner: exchange, check: self))
         case .refused, .notMine: return result

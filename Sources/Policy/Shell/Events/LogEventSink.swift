@@ -3,14 +3,14 @@ import Base
 /// Writes events as log lines; `LogFolder` bounds their rate. Called from any thread.
 package final class LogEventSink: EventSink {
     private let threshold: Guarded<(level: EventLevel, wanted: EventMask)>
-    private let write: @Sendable (EventLevel, String) -> Void
+    private let write: @Sendable (LogFolder.Line) -> Void
     private let clock: @Sendable () -> Instant
     private let folder = Guarded(LogFolder())
 
     /// `write` writes one line to the log. `clock` returns the time of the loop's current turn.
     package init(
         atLeast level: EventLevel, clock: @escaping @Sendable () -> Instant,
-        write: @escaping @Sendable (EventLevel, String) -> Void
+        write: @escaping @Sendable (LogFolder.Line) -> Void
     ) {
         threshold = Guarded((level, EventMask(atLeast: level)))
         self.clock = clock
@@ -32,18 +32,18 @@ package final class LogEventSink: EventSink {
         let level = level
         for record in records where record.level >= level {
             guard let line = folder.withLock({ $0.receive(record, now: now) }) else { continue }
-            write(line.level, line.text)
+            write(line)
         }
     }
 
     /// Writes the summaries of folded events that are due. Call about once per second.
     package func writeDueSummaries() {
         let now = clock()
-        for line in folder.withLock({ $0.takeDue(now: now) }) { write(line.level, line.text) }
+        for line in folder.withLock({ $0.takeDue(now: now) }) { write(line) }
     }
 
     /// Writes all pending summaries of folded events. Call before the process exits.
     package func flush() {
-        for line in folder.withLock({ $0.takeAll() }) { write(line.level, line.text) }
+        for line in folder.withLock({ $0.takeAll() }) { write(line) }
     }
 }
