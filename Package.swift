@@ -45,9 +45,12 @@ func module(_ name: String, _ imports: [String]) -> Target {
         path: "Sources/\(name)", swiftSettings: sourceSettings)
 }
 
-// The largest test suites take minutes to optimize but only seconds to run their own code. They are
-// therefore built without optimization, while the code under test stays optimized.
-let unoptimised = ["BrokerTests", "Conformance"]
+// Most test suites take far longer to optimize than to run their own code. They are built without
+// optimization, while the code under test stays optimized. These suites compute a lot themselves.
+let optimisedTests = [
+    "BaseTests", "MQTTTests", "WebSocketTests", "RaftTests", "DistTests", "MicroTests", "Tidy",
+    "TestKitTests", "CheckerTests",
+]
 
 func tests(
     _ name: String, _ imports: [String], exclude: [String] = [], resources: [Resource] = []
@@ -56,7 +59,7 @@ func tests(
         name: name, dependencies: imports.map { .byName(name: $0) },
         path: "Tests/\(name)", exclude: exclude, resources: resources,
         swiftSettings: swiftSettings
-            + (unoptimised.contains(name) ? [.unsafeFlags(["-Onone"])] : []))
+            + (optimisedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
 }
 
 func tool(_ name: String, path: String, _ imports: [String]) -> Target {
@@ -217,10 +220,8 @@ if !coreOnly {
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
-        .testTarget(
-            name: "AdminTests",
-            dependencies: ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Admin", "TestKit"],
-            path: "Tests/AdminTests", swiftSettings: swiftSettings),
+        tests(
+            "AdminTests", ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Admin", "TestKit"]),
         .target(
             name: "Integrations",
             dependencies: [
@@ -255,21 +256,19 @@ if !coreOnly {
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),
-        .testTarget(
-            name: "apusTests", dependencies: ["Policy", "Base", "TestKit", "ConfigurationFiles"],
-            path: "Tests/apusTests", swiftSettings: swiftSettings),
+        tests("apusTests", ["Policy", "Base", "TestKit", "ConfigurationFiles"]),
         .target(
             name: "PerfLoad",
             dependencies: [
                 "Base", "MQTT", "WebSocket", "EventLoops", "CLinux", "PerfReport",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ], path: "Perf/Load", swiftSettings: swiftSettings),
-        .testTarget(
-            name: "PerfTests",
-            dependencies: [
+        tests(
+            "PerfTests",
+            [
                 "Base", "MQTT", "WebSocket", "EventLoops", "Broker", "PerfLoad", "PerfReport",
                 "TestKit",
-            ], path: "Tests/PerfTests", swiftSettings: swiftSettings),
+            ]),
         .executableTarget(
             name: "apus-perf",
             dependencies: [

@@ -49,8 +49,8 @@ extension AdminClient {
         }
     }
 
-    func pause() async {
-        let time = TimeAmount.nanoseconds(AdminLimits.pollInterval.nanoseconds)
+    func pause(_ span: Duration = AdminLimits.pollInterval) async {
+        let time = TimeAmount.nanoseconds(span.nanoseconds)
         try? await eventLoop.scheduleTask(in: time) {}.futureResult.get()
     }
 

@@ -40,7 +40,9 @@ enum Layers {
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
             module: "ApusKit", layer: 9,
-            imports: ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles"]),
+            imports: [
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles",
+            ]),
         Row(
             module: "apus", layer: 9,
             imports: [

@@ -2,7 +2,7 @@ import Base
 import MQTT
 
 /// Checks of the optional members of a request body. `name` is the member's name for the error.
-extension Int? {
+extension Optional<Int> {
     func checked(_ name: String, _ range: ClosedRange<Int>) throws(Problem) -> Int? {
         guard let self, !range.contains(self) else { return self }
         throw .member(name, "an integer from \(range.lowerBound) to \(range.upperBound)")
@@ -14,7 +14,7 @@ extension Int? {
     }
 }
 
-extension String? {
+extension Optional<String> {
     func decodedBase64(_ name: String) throws(Problem) -> [UInt8]? {
         guard let self else { return nil }
         guard let bytes = Base64.decode(Array(self.utf8)) else { throw .member(name, "base64") }

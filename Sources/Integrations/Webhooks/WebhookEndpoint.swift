@@ -120,7 +120,7 @@ final class WebhookEndpoint: Sendable {
         var left = span
         while left > .zero, !state.withLock({ $0.isClosed || isOver($0) }) {
             let step = min(left, .milliseconds(100))
-            try? await Task.sleep(for: step)
+            await BackgroundTasks.pause(step)
             left -= step
         }
     }

@@ -108,7 +108,7 @@ enum TenantEndpoint {
                 throw .conditionFailed("tenant '\(name)'")
             }
             let pause = 1 + SecureRandom.uint64() % UInt64(patchPauseMilliseconds * attempt)
-            try? await Task.sleep(for: .milliseconds(pause))
+            await request.client.pause(.milliseconds(Int64(pause)))
         }
         throw Problem(
             .conflict, "concurrentChange",

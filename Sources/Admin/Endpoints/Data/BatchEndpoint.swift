@@ -128,8 +128,8 @@ enum BatchEndpoint {
             if state == .data(.keyed(.queueFull)) {
                 throw Problem(ReasonCode.quotaExceeded, isRetained: false)
             }
-            guard NIODeadline.now() < client.deadline, (try? await Task.sleep(for: pause)) != nil
-            else { throw Problem(.unknown) }
+            guard NIODeadline.now() < client.deadline else { throw Problem(.unknown) }
+            await client.pause(pause)
             pause = min(pause * 2, AdminLimits.pollInterval)
         }
     }

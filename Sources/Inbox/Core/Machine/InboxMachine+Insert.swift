@@ -122,7 +122,7 @@ extension InboxMachine {
         if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
         if let refusal = makeRoom(index, receiver.options, size, terms, &droppedOldest, output) {
-            // The sender retries a rejected message and a group's lease. Any other refusal is final.
+            // The sender retries a rejected message and a group's lease. Other refusals are final.
             if let source = insertion.head.source, refusal != .rejected,
                 !receiver.options.sparesOthers
             {
