@@ -139,22 +139,4 @@ struct EventTests {
         sink.writeDueSummaries()
         #expect(lines.withLock { $0.last ?? "" }.hasSuffix("(and 96 more like it before)"))
     }
-
-    @Test("a tenant's latest events are kept oldest first and can be filtered by client")
-    func recent() {
-        let table = RecentEventsTable(wanted: .all)
-        let count = RecentEventsTable.eventsPerTenant + 10
-        for number in 0..<count {
-            let subject = EventSubject(user: "", clientID: "c\(number % 2)", peer: "")
-            table.receive([
-                EventRecord(
-                    milliseconds: UInt64(number), tenant: "default", subject: subject,
-                    event: .disconnect(.byServer))
-            ])
-        }
-        let all = table.records(of: .standard)
-        #expect(all.map(\.milliseconds) == (10..<UInt64(count)).map { $0 })
-        let half = table.records(of: .standard, clientID: "c1")
-        #expect(half.count == RecentEventsTable.eventsPerTenant / 2)
-    }
 }

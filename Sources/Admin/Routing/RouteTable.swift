@@ -18,6 +18,8 @@ package enum RouteTable {
         BulkEndpoint.routes,
         BatchEndpoint.routes,
         SubscriptionEndpoint.routes,
+        WhyEndpoint.routes,
+        TraceEndpoint.routes,
         TenantEndpoint.routes,
         UserEndpoint.routes,
         RuleEndpoint.routes,

@@ -16,7 +16,8 @@ struct CtlCommand: ParsableCommand {
             """,
         subcommands: [
             ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
-            PublishCommand.self, TenantsCommand.self, UsersCommand.self, RulesCommand.self,
+            PublishCommand.self, WhyCommand.self, TraceCommand.self,
+            TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,
         ])

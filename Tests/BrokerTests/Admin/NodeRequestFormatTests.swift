@@ -63,6 +63,11 @@ struct NodeRequestFormatTests {
             .data(
                 .publishOnce(.init(tenant: .standard, message: message), key: [1], fingerprint: 8)),
             .data(.publishState(.standard, key: [1])),
+            .diagnostic(.drops(session, topic: [0x61], publisher: [0x62])), .diagnostic(.tenants),
+            .diagnostic(
+                .check(
+                    DeliveryCheck(
+                        .subscriber, session, topic: [0x61], qos: .atLeastOnce, payloadBytes: 3))),
             .terminate(session, publishesWill: true), .subscribe(session, subscription),
             .unsubscribe(session, filter: [0x61]),
             .subscribeConnection(connection, subscription),
@@ -120,6 +125,8 @@ struct NodeRequestFormatTests {
                     items: [.init(topic: [0x61], byteCount: 5, expiresAt: 0)], cursor: [1])),
             .message(message, expiresAt: 8), .data(.removed(3, cursor: [1])),
             .data(.keyed(.duplicate)),
+            .diagnostic(DiagnosticResponse(workers: 2, .findings([Finding("a", .delays, "b")]))),
+            .diagnostic(DiagnosticResponse(workers: 2, .drops([RecentDrop(.expired, at: 5)]))),
             .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])), .session(known),
             .connection(connected),
             .subscriptionPage(

@@ -76,6 +76,7 @@ final class AdminHandler<Port: WorkerPort> {
                 respond(ticket, .done)
             }
         case .data(let request): carryOut(request, ticket)
+        case .diagnostic(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
                 .owner(name.inboxName), name,

@@ -23,6 +23,7 @@ package enum AdminResponse: Equatable, Sendable {
     case subscribed(maximumQoS: QoS, isNew: Bool)
     case configurationChanged(StoredOutcome)
     case data(DataResponse)
+    case diagnostic(DiagnosticResponse)
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
     case nodes([AdminNode])
@@ -192,6 +193,7 @@ extension AdminResponse {
 
     private enum Kind: UInt8 {
         case data = 64
+        case diagnostic = 80
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
@@ -208,6 +210,7 @@ extension AdminResponse {
         case .sessionPage: .sessionPage
         case .session: .session
         case .data: .data
+        case .diagnostic: .diagnostic
         case .connection: .connection
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
@@ -239,6 +242,7 @@ extension AdminResponse {
             writer.append(list: page.sessions) { $1.encode(into: &$0) }
             writer.append(bytes32: page.cursor)
         case .data(let response): response.encode(into: &writer)
+        case .diagnostic(let response): response.encode(into: &writer)
         case .session(let session): session.encode(into: &writer)
         case .connection(let connection): connection.encode(into: &writer)
         case .subscriptionPage(let subscriptions, let hasMore):
@@ -298,6 +302,7 @@ extension AdminResponse {
             return .sessionPage(
                 AdminSessionPage(sessions: sessions, cursor: try reader.bytes32(bytes)))
         case .data: return .data(try DataResponse(bytes, &reader))
+        case .diagnostic: return .diagnostic(try DiagnosticResponse(bytes, &reader))
         case .session: return .session(try AdminSession(bytes, &reader))
         case .connection: return .connection(try AdminConnection(bytes, &reader))
         case .subscriptionPage:

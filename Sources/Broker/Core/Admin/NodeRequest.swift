@@ -47,6 +47,7 @@ package enum NodeRequest: Equatable, Sendable {
     case changeConfiguration([StoredChange])
     /// Queues, shared groups, bulk changes and publishes with an idempotency key.
     case data(DataRequest)
+    case diagnostic(DiagnosticRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -154,6 +155,7 @@ extension NodeRequest {
 
     private enum Kind: UInt8 {
         case data = 64
+        case diagnostic = 80
         case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
@@ -177,6 +179,7 @@ extension NodeRequest {
         case .connectionSubscriptions: .connectionSubscriptions
         case .disconnect: .disconnect
         case .data: .data
+        case .diagnostic: .diagnostic
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -231,6 +234,7 @@ extension NodeRequest {
             writer.append(text: tenant.text)
             writer.append(lengthPrefixed16: topic)
         case .data(let request): request.encode(into: &writer)
+        case .diagnostic(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
         case .subscriptions(let name, let skip):
@@ -310,6 +314,7 @@ extension NodeRequest {
         case .storedSessions: .storedSessions(try AdminList(bytes, &reader))
         case .connectedSessions: .connectedSessions(try AdminList(bytes, &reader))
         case .data: .data(try DataRequest(bytes, &reader))
+        case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))
         case .subscriptions:

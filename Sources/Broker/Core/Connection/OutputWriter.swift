@@ -13,6 +13,8 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     /// Control packets are encoded here, because their size is not known in advance.
     private var scratch = ByteWriter(capacity: 4096)
     private var writeWatch = WriteWatch()
+    /// Nil unless a trace is running.
+    var tracer: Tracer?
 
     /// The port must outlive the writer.
     init(_ port: Port) { self.port = .passUnretained(port) }
@@ -80,15 +82,24 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
 
     // MARK: Committing
 
-    /// Commits the session's written bytes to the port. The last `sharedCount` bytes of the last
-    /// packet follow by reference, through `WorkerPort.appendShared`.
-    mutating func settle(_ session: UnsafeMutablePointer<Session>, sharedCount: Int = 0) {
+    /// Commits the session's written bytes to the port. `shared` is the end of the last packet,
+    /// which follows by reference, through `WorkerPort.appendShared`.
+    mutating func settle(
+        _ session: UnsafeMutablePointer<Session>,
+        shared: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    ) {
         let index = session.pointee.cursor
         guard index >= 0 else { return }
         session.pointee.cursor = -1
         let cursor = cursors[pointer: index]
         cursor.pointee.session = nil
         let written = cursor.pointee.written
+        let sharedCount = shared.count
+        if let tracer {
+            let bytes = UnsafeRawBufferPointer(
+                start: cursor.pointee.position - written, count: written)
+            tracer.sent(bytes, shared: shared, session)
+        }
         if session.pointee.flags.contains(.writeWatched) {
             writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
         }

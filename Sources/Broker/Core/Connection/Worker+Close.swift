@@ -28,6 +28,7 @@ extension Worker {
         raiseDisconnected(session, event, because: cause)
         leave(session, index)
         output.settle(session)
+        output.tracer?.closing(session, event, cause)
         port.close(session.pointee.connection, afterFlush: true)
     }
 
@@ -105,6 +106,7 @@ extension Worker {
             leave(session, index)
         }
         output.settle(session)
+        output.tracer?.forget(session)
         metrics.connectionsClosed &+= 1
         sessions.remove(index)
     }
@@ -134,6 +136,7 @@ extension Worker {
                     : .channel(.channelError(cause: cause.text))
             }
         raiseDisconnected(session, event)
+        output.tracer?.closing(session, event, nil)
         switch reason {
         case .refused(let cause): report(event.kind, session, because: cause) { event }
         case .inputLimit:

@@ -14,7 +14,10 @@ extension Worker {
         publisherNames.session = nil
         run.end()
         input.beginReading(index)
+        let isTraced = output.tracer != nil
+        if isTraced { traceInput(bytes, session) }
         let consumed = handlePackets(bytes, session, index)
+        if isTraced { output.tracer?.consumed(consumed, session) }
         input.endReading()
         pauseIfOutputBacklogged(session)
         return consumed

@@ -227,7 +227,7 @@ extension Worker {
             }
             output.wrote(inPlace, session)
             if let record {
-                output.settle(session, sharedCount: message.payload.count)
+                output.settle(session, shared: message.payload)
                 port.appendShared(
                     session.pointee.connection, record,
                     record.count - message.payload.count..<record.count)

@@ -9,6 +9,9 @@ package struct EventReporter: ~Copyable {
     private var queue: EventQueue
     /// This turn's events for MQTT topics and webhooks.
     var platform = PlatformEventQueue()
+    var history = DropHistory()
+    /// Nil unless a trace is running.
+    var tracer: Tracer?
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.
     private var overflowing: [SessionRef] = []
 
@@ -53,6 +56,8 @@ package struct EventReporter: ~Copyable {
     ) {
         queue.drop(
             reason, kind: kind, tenant, count: count, client: client, isRoutine: isRoutine, build)
+        history.add(reason, kind: kind, tenant, count: count, client: client, build)
+        tracer?.dropped(reason, tenant, count: count, build)
     }
 
     // MARK: Queue overflows

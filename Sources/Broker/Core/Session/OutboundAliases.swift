@@ -47,6 +47,8 @@ package struct OutboundAliases {
         return Choice(number: UInt16(topics.count), isKnown: false)
     }
 
+    func topic(of number: UInt16) -> [UInt8]? { topics.dropFirst(Int(number) - 1).first?.bytes }
+
     /// Removes the most recently assigned alias, because its packet was not sent.
     package mutating func removeNewest() { topics.removeLast() }
 }

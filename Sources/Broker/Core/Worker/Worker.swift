@@ -190,7 +190,10 @@ package final class Worker<Port: WorkerPort> {
 
     /// Sets the time that the worker uses until the next call.
     package func beginTurn(now: Instant, wallTime: WallTime) {
-        if clock.advance(now: now, wallTime: wallTime) { noticeChangedRules() }
+        guard clock.advance(now: now, wallTime: wallTime) else { return }
+        noticeChangedRules()
+        events.history.milliseconds = wallTime.milliseconds
+        if output.tracer != nil { advanceTracer() }
     }
 
     /// Records that the client bytes passed in next were read no later than `time`, which may be

@@ -1,4 +1,4 @@
-/// Receives events. The built-in sinks write the log and keep the latest events for `why`.
+/// Receives events. The built-in sink writes the log.
 ///
 /// Every event loop calls the sink at the end of each turn that had events. The sink must not
 /// block: do file or socket I/O on a separate thread, behind a bounded queue.

@@ -1,0 +1,228 @@
+import Base
+import Broker
+import Foundation
+import MQTT
+import Policy
+
+/// Follows an imagined message from its publisher to one receiver, and collects the findings.
+struct DeliveryPrediction {
+    /// The most pages of shared groups that are searched for the members of one group.
+    private static let groupPagesMax = 8
+    private static let lookupTime = Duration.seconds(5)
+
+    private let query: WhyQuery
+    private let client: AdminClient
+    private let maySeeAllTenants: Bool
+    private(set) var findings: [Finding] = []
+    /// The subscription by which the receiver would get the message.
+    private(set) var subscription: AdminSubscription?
+
+    init(_ query: WhyQuery, _ request: AdminRequest) {
+        self.query = query
+        client = request.client
+        maySeeAllTenants = request.caller.tenant == nil
+    }
+
+    /// A range without a quorum is a finding and not an error, because it is a reason for missing
+    /// messages, and the recent drops can still be shown.
+    mutating func run() async throws(Problem) {
+        do { try await predict() } catch {
+            guard error.code == "unavailable" || error.code == "unknown" else { throw error }
+            add(
+                "storeUnavailable", .mayPrevent,
+                "The session cannot be examined, because storage did not respond: it is overloaded "
+                    + "or has lost its quorum. See 'apus ctl cluster status'.")
+        }
+    }
+
+    private mutating func predict() async throws(Problem) {
+        try await check(.none, query.receiver, nil, query.qos)
+        if let publisher = query.publisher { try await checkPublisher(publisher) }
+        guard let session = try await find(query.receiver) else {
+            add(
+                "noSession", .prevents,
+                "Tenant '\(query.receiver.tenant)' has no session for client "
+                    + "\(Self.quoted(query.receiver.clientID)). It is not connected, and it has no "
+                    + "persistent session that would queue messages.")
+            return try await searchOtherTenants(for: query.receiver)
+        }
+        describe(session)
+        let match = SubscriptionMatch(try await subscriptions(of: session), topic: query.topic)
+        try await follow(match, session)
+    }
+
+    private mutating func add(_ code: String, _ effect: Finding.Effect, _ text: String) {
+        findings.append(Finding(code, effect, text))
+    }
+
+    private static func quoted(_ name: [UInt8]) -> String { "'\(String(shortening: name))'" }
+
+    // MARK: Sessions
+
+    private func find(_ name: AdminSessionName) async throws(Problem) -> AdminSession? {
+        let response = await client.ask(.session(name), .any(0), within: Self.lookupTime)
+        if case .session(let session) = response { return session }
+        guard case .refused(let refusal) = response else { throw Problem(.unavailable) }
+        guard refusal == .notFound else { throw Problem(refusal) }
+        return nil
+    }
+
+    private mutating func describe(_ session: AdminSession) {
+        let subject = "Client \(Self.quoted(session.clientID))"
+        if let owner = session.owner {
+            let kind = session.isStored ? "persistent" : "clean"
+            return add(
+                "connected", .none,
+                "\(subject) is connected to node \(owner.address.node.rawValue) with a \(kind) "
+                    + "session.")
+        }
+        let end = Date(timeIntervalSince1970: Double(session.expiresAt / 1_000)).formatted(.iso8601)
+        let expiry = session.expiresAt == 0 ? "does not expire" : "expires at \(end)"
+        add("offline", .none, "\(subject) is offline. Its persistent session \(expiry).")
+    }
+
+    private mutating func checkPublisher(_ name: AdminSessionName) async throws(Problem) {
+        guard let session = try await find(name), session.owner != nil else {
+            add(
+                "publisherNotConnected", .none,
+                "Publisher \(Self.quoted(name.clientID)) is not connected to tenant "
+                    + "'\(name.tenant)', so its access rules were not checked.")
+            return try await searchOtherTenants(for: name)
+        }
+        try await check(.publisher, name, session, query.qos)
+    }
+
+    /// A key that is limited to a tenant must not learn what other tenants have.
+    private mutating func searchOtherTenants(
+        for name: AdminSessionName
+    ) async throws(Problem) {
+        guard maySeeAllTenants else { return }
+        var tenants: Set<TenantName> = []
+        for case (_, .tenants(let names)) in try await client.askEveryWorker(.tenants).outcomes {
+            tenants.formUnion(names)
+        }
+        let others = tenants.subtracting([name.tenant]).sorted { $0.text < $1.text }
+        let owners = try await client.map(Array(others.prefix(DiagnosticLimits.tenantsSearched))) {
+            [client] tenant throws(Problem) -> String? in
+            let other = AdminSessionName(tenant: tenant, clientID: name.clientID)
+            let response = await client.ask(.session(other), .any(0), within: Self.lookupTime)
+            guard case .session = response else { return nil }
+            return "'\(tenant)'"
+        }.compactMap { $0 }
+        guard !owners.isEmpty else { return }
+        add(
+            "otherTenant", .prevents,
+            "Client \(Self.quoted(name.clientID)) has a session in tenant "
+                + "\(owners.joined(separator: ", ")). Messages never pass from one tenant to "
+                + "another. A user name such as acme/ann selects the tenant acme.")
+    }
+
+    /// Adds the findings of the worker that has the session's connection, or of any worker.
+    private mutating func check(
+        _ role: DeliveryCheck.Role, _ name: AdminSessionName, _ session: AdminSession?, _ qos: QoS
+    ) async throws(Problem) {
+        var check = DeliveryCheck(
+            role, name, topic: query.topic, qos: qos, payloadBytes: query.payloadBytes)
+        check.token = session?.owner?.token
+        check.storedMessages = Int(session?.queuedMessages ?? 0)
+        check.storedBytes = Int(clamping: session?.queuedBytes ?? 0)
+        let target = session?.owner.map { AdminGateway.Target.address($0.address) } ?? .any(0)
+        guard
+            case .diagnostic(let response) = try await client.queryOrThrow(
+                .diagnostic(.check(check)), target),
+            case .findings(let found) = response.outcome
+        else { throw Problem(.unavailable) }
+        findings += found
+    }
+
+    // MARK: Subscriptions
+
+    /// Returns all subscriptions of the session, because a part of them could give a wrong verdict.
+    private func subscriptions(of session: AdminSession) async throws(Problem)
+        -> [AdminSubscription]
+    {
+        var found: [AdminSubscription] = []
+        var bytes = 0
+        while bytes < SubscriptionMatch.filterBytesMax {
+            let skip = UInt32(found.count)
+            let response: AdminResponse
+            if !session.isStored, let owner = session.owner {
+                let name = AdminConnectionName(session: query.receiver, token: owner.token)
+                response = try await client.queryOrThrow(
+                    .connectionSubscriptions(name, skip: skip), .address(owner.address))
+            } else {
+                response = await client.ask(.subscriptions(query.receiver, skip: skip), .any(0))
+            }
+            if case .refused(let refusal) = response {
+                throw Problem(refusal == .notFound ? .moved : refusal)
+            }
+            guard case .subscriptionPage(let page, let hasMore) = response else {
+                throw Problem(.unavailable)
+            }
+            found += page
+            bytes += page.reduce(0) { $0 + $1.filter.count }
+            if !hasMore || page.isEmpty { return found }
+        }
+        throw Problem(
+            .unprocessableContent, "tooManySubscriptions",
+            "the session has too many subscriptions to examine; use GET /api/v1/subscribers")
+    }
+
+    private mutating func follow(
+        _ match: SubscriptionMatch, _ session: AdminSession
+    ) async throws(Problem) {
+        let isOwn = query.publisher == query.receiver
+        guard let chosen = match.best(isOwnMessage: isOwn) else {
+            if let excluded = match.best(isOwnMessage: false) {
+                return add(
+                    "noLocal", .prevents,
+                    "Its subscription \(Self.quoted(excluded.filter)) has the option No Local, "
+                        + "which excludes the client's own messages.")
+            }
+            add("noMatchingFilter", .prevents, match.mismatchText)
+            return try await check(.unsubscribed, query.receiver, session, query.qos)
+        }
+        subscription = chosen
+        let qos = min(query.qos, chosen.options.maximumQoS)
+        let note =
+            chosen.options.noLocal ? " It excludes the client's own messages (No Local)." : ""
+        add(
+            "subscribed", .none,
+            "Its subscription \(Self.quoted(chosen.filter)) matches, and delivers the message with "
+                + "QoS \(qos.rawValue).\(note)")
+        let isShared = SubscriptionMatch.isShared(chosen.filter)
+        if isShared { await describeGroup(chosen.filter, isOnline: session.owner != nil) }
+        try await check(isShared ? .groupMember : .subscriber, query.receiver, session, qos)
+    }
+
+    private mutating func describeGroup(_ name: [UInt8], isOnline: Bool) async {
+        let group = await findGroup(name)
+        if isOnline, let group, group.members == 1 {
+            return add(
+                "sharedGroup", .none,
+                "It is the only member of this shared group, whose queue holds "
+                    + "\(group.queuedMessages) messages.")
+        }
+        var text = "The subscription is shared: each message goes to only one member of the group"
+        text += isOnline ? ", which may be another client." : ", and connected members come first."
+        if let group {
+            text +=
+                " The group has \(group.members) members, of which \(group.onlineMembers) are "
+                + "connected, and \(group.queuedMessages) queued messages."
+        }
+        add("sharedGroup", .mayPrevent, text)
+    }
+
+    private func findGroup(_ name: [UInt8]) async -> AdminGroup? {
+        var list = AdminList(tenant: query.receiver.tenant)
+        list.limit = AdminLimits.pageMax
+        for _ in 0..<Self.groupPagesMax {
+            guard case .groups(let groups, let cursor)? = try? await client.data(.groups(list))
+            else { break }
+            if let group = groups.first(where: { $0.name == name }) { return group }
+            if cursor.isEmpty { break }
+            list.cursor = cursor
+        }
+        return nil
+    }
+}

@@ -1,0 +1,158 @@
+import Base
+import Broker
+import Foundation
+import Policy
+
+/// Endpoints that start, read and stop a trace. The workers hold all its state, so each request may
+/// go to any node.
+enum TraceEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/traces", role: .viewer, scope: .tenant, start),
+        Route("GET", "/api/v1/traces/{id}", role: .viewer, scope: .tenant, read),
+        Route("DELETE", "/api/v1/traces/{id}", role: .viewer, scope: .tenant, stop),
+    ]
+
+    private struct StartBody: Decodable {
+        let client, topic, address: String?
+        let seconds, rate: Int?
+        let payloads: Bool?
+    }
+
+    private struct StartedBody: Encodable {
+        let id: String
+        let seconds: UInt16
+        let unreachableNodes: [UInt64]
+    }
+
+    private struct RecordsBody: Encodable {
+        var records: [RecordBody] = []
+        var skipped = 0
+        var finished = true
+        var unreachableNodes: [UInt64] = []
+    }
+
+    private struct RecordBody: Encodable {
+        let time, node: UInt64
+        let direction, type, clientID, peer, detail: String
+        let topic, payload, payloadBase64: String?
+
+        init(_ record: TraceRecord, _ node: NodeID) {
+            time = record.milliseconds
+            self.node = node.rawValue
+            direction =
+                switch record.direction {
+                case .inbound: "in"
+                case .outbound: "out"
+                case .event: "event"
+                }
+            type = record.type
+            clientID = record.clientID
+            peer = record.peer
+            detail = record.detail
+            topic = record.topic.isEmpty ? nil : record.topic
+            let text = record.payload.flatMap { String(validating: $0, as: UTF8.self) }
+            payload = text
+            payloadBase64 =
+                text == nil ? record.payload.map { Data($0).base64EncodedString() } : nil
+        }
+    }
+
+    static func start(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        let name = try name(.random(in: .min ... .max), request)
+        let options = try options(try request.decode(StartBody.self))
+        if options.hasPayloads { try request.caller.require(role: .operator) }
+        let responses = try await request.client.askEveryWorker(.startTrace(name, options))
+        if responses.contains(.tooManyTraces) {
+            _ = try? await request.client.askEveryWorker(.stopTrace(name))
+            throw .quota(
+                "at most \(DiagnosticLimits.tracesPerTenant) traces of a tenant and "
+                    + "\(DiagnosticLimits.tracesMax) in all can run; stop one or wait until it ends"
+            )
+        }
+        let body = StartedBody(
+            id: String(name.id, radix: 16), seconds: options.seconds,
+            unreachableNodes: responses.unreachable.sorted())
+        return .json(body, status: .created)
+    }
+
+    static func read(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        let responses = try await ask(DiagnosticRequest.readTrace, request)
+        var (body, missing) = (RecordsBody(), responses.unreachable)
+        for (node, outcome) in responses.outcomes {
+            guard case .records(let batch) = outcome else {
+                missing.insert(node.rawValue)
+                continue
+            }
+            body.records += batch.records.map { RecordBody($0, node) }
+            body.skipped += batch.skipped
+            body.finished = body.finished && batch.isFinished
+        }
+        // The sort is stable, so the records of one worker keep their order.
+        body.records.sort { $0.time < $1.time }
+        body.unreachableNodes = missing.sorted()
+        return .json(body)
+    }
+
+    static func stop(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        _ = try await ask(DiagnosticRequest.stopTrace, request)
+        return .nothing
+    }
+
+    /// Sends a request about the trace that the path names. Throws if no worker has that trace.
+    private static func ask(
+        _ make: (TraceName) -> DiagnosticRequest, _ request: AdminRequest
+    ) async throws(Problem) -> ClusterResponses {
+        let id = UInt64(request.parameters[0], radix: 16)
+        let name = try name(id ?? 0, request)
+        var absent = Problem.notFound("trace '\(request.parameters[0])' of tenant '\(name.tenant)'")
+        absent.detail += "; a trace is removed if it is not read for 15 seconds"
+        guard id != nil else { throw absent }
+        let responses = try await request.client.askEveryWorker(make(name))
+        if responses.contains(.payloadsForbidden) { try request.caller.require(role: .operator) }
+        guard responses.outcomes.contains(where: { $0.outcome != .noTrace }) else { throw absent }
+        return responses
+    }
+
+    private static func name(_ id: UInt64, _ request: AdminRequest) throws(Problem) -> TraceName {
+        try request.allowQuery("tenant")
+        return TraceName(
+            id: id, tenant: try request.tenant(), mayReadPayloads: request.caller.role >= .operator,
+            maySeeAllTenants: request.caller.tenant == nil)
+    }
+
+    private static func options(_ body: StartBody) throws(Problem) -> TraceOptions {
+        guard body.client ?? body.topic ?? body.address != nil else {
+            throw Problem(
+                .unprocessableContent, "selectorMissing",
+                "a trace needs at least one of 'client', 'topic' and 'address'")
+        }
+        var options = TraceOptions()
+        if let client = body.client {
+            guard (1...0xFFFF).contains(client.utf8.count) else {
+                throw .member("client", "a client ID of 1 to 65,535 bytes")
+            }
+            options.clientID = Array(client.utf8)
+        }
+        if let topic = body.topic,
+            topic.utf8.count > 0xFFFF || !options.select(filter: Array(topic.utf8))
+        {
+            throw Problem(
+                .unprocessableContent, "filterInvalid",
+                "'topic' must be a topic filter, such as plant/+/temperature")
+        }
+        if let address = body.address {
+            guard let network = IPNetwork(address) else {
+                throw .member("address", "an IP address or a network such as 10.1.0.0/16")
+            }
+            options.network = network
+        }
+        if let seconds = try body.seconds.checked("seconds", DiagnosticLimits.traceSeconds) {
+            options.seconds = UInt16(seconds)
+        }
+        if let rate = try body.rate.checked("rate", DiagnosticLimits.traceRates) {
+            options.rate = UInt16(rate)
+        }
+        options.hasPayloads = body.payloads ?? false
+        return options
+    }
+}

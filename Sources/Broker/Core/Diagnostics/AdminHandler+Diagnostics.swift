@@ -1,0 +1,32 @@
+import Base
+import Policy
+
+/// Responds to each `DiagnosticRequest`.
+extension AdminHandler {
+    func carryOut(_ request: DiagnosticRequest, _ ticket: UInt64) {
+        func finish(_ outcome: DiagnosticResponse.Outcome) {
+            let workers = UInt16(clamping: worker.host.workers)
+            respond(ticket, .diagnostic(DiagnosticResponse(workers: workers, outcome)))
+        }
+        switch request {
+        case .check(let check):
+            guard let token = check.token else {
+                return finish(.findings(worker.findings(check, nil)))
+            }
+            withConnection(AdminConnectionName(session: check.name, token: token), ticket) {
+                session, _ in finish(.findings(worker.findings(check, session)))
+            }
+        case .drops(let name, let topic, let publisher):
+            let drops = worker.events.history.drops(
+                for: name, topic: topic, publisher: publisher,
+                worker.tenants.settings(for: name.tenant))
+            finish(.drops(drops))
+        case .tenants:
+            let slots = 0..<min(worker.tenants.count, DiagnosticLimits.tenantsSearched)
+            finish(.tenants(slots.map { worker.tenants[TenantSlot(Int32($0))].pointee.name }))
+        case .startTrace(let name, let options): finish(worker.startTracer().start(name, options))
+        case .readTrace(let name): finish(worker.output.tracer?.read(name) ?? .noTrace)
+        case .stopTrace(let name): finish(worker.output.tracer?.stop(name) ?? .noTrace)
+        }
+    }
+}

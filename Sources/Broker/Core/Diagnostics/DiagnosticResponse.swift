@@ -1,0 +1,82 @@
+import Base
+import Policy
+
+/// One worker's response to a `DiagnosticRequest`.
+///
+/// ```
+///   workers u16 | kind u8 | fields
+/// ```
+package struct DiagnosticResponse: Equatable, Sendable {
+    /// What the request has found or done.
+    package enum Outcome: Equatable, Sendable {
+        case findings([Finding])
+        case drops([RecentDrop])
+        case tenants([TenantName])
+        case records(TraceBatch)
+        case done
+        /// The tenant has no such trace on this worker.
+        case noTrace
+        case tooManyTraces
+        /// The trace has payloads, and the caller may not read payloads.
+        case payloadsForbidden
+    }
+
+    private enum Kind: UInt8 {
+        case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
+    }
+
+    /// The number of workers of the node, so that the caller can ask the others.
+    package let workers: UInt16
+    package let outcome: Outcome
+
+    package init(workers: UInt16, _ outcome: Outcome) {
+        self.workers = workers
+        self.outcome = outcome
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: workers)
+        switch outcome {
+        case .findings(let findings):
+            writer.append(Kind.findings.rawValue)
+            writer.append(list: findings) { $1.encode(into: &$0) }
+        case .drops(let drops):
+            writer.append(Kind.drops.rawValue)
+            writer.append(list: drops) { $1.encode(into: &$0) }
+        case .tenants(let tenants):
+            writer.append(Kind.tenants.rawValue)
+            writer.append(list: tenants) { $0.append(text: $1.text) }
+        case .records(let batch):
+            writer.append(Kind.records.rawValue)
+            batch.encode(into: &writer)
+        case .done: writer.append(Kind.done.rawValue)
+        case .noTrace: writer.append(Kind.noTrace.rawValue)
+        case .tooManyTraces: writer.append(Kind.tooManyTraces.rawValue)
+        case .payloadsForbidden: writer.append(Kind.payloadsForbidden.rawValue)
+        }
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        workers = try reader.readUInt16(bytes)
+        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        switch kind {
+        case .findings:
+            outcome = .findings(
+                try reader.list(bytes) { reader throws(ByteShortage) in try Finding(bytes, &reader)
+                })
+        case .drops:
+            outcome = .drops(
+                try reader.list(bytes) { reader throws(ByteShortage) in
+                    try RecentDrop(bytes, &reader)
+                })
+        case .tenants:
+            outcome = .tenants(
+                try reader.list(bytes) { reader throws(ByteShortage) in try reader.tenant(bytes) })
+        case .records: outcome = .records(try TraceBatch(bytes, &reader))
+        case .done: outcome = .done
+        case .noTrace: outcome = .noTrace
+        case .tooManyTraces: outcome = .tooManyTraces
+        case .payloadsForbidden: outcome = .payloadsForbidden
+        }
+    }
+}

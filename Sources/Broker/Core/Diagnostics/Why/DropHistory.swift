@@ -1,0 +1,175 @@
+import Base
+import MQTT
+import Policy
+
+/// The recent drops of one worker, summed by client and reason, for `why`. It is always on.
+///
+/// Every drop is counted, but its event record is built only for a sample, so that a flood of drops
+/// costs one table lookup each. Drops of clients that get no sample share an entry without a name.
+///
+/// Owned by one worker. Entries are kept in two generations. When the newer one is full, the older
+/// one is discarded; an entry that is used again moves to the newer one. See `DiagnosticLimits`.
+package struct DropHistory {
+    private struct Key: Hashable {
+        let tenant: Int32
+        let kind: EventKind
+        let reason: DropReason
+        /// A hash that identifies the client, or 0 for the entry without a name.
+        let client: UInt64
+    }
+
+    /// Names are shown shortened, so they are compared by hash.
+    private struct Name {
+        let hash: UInt64
+        let text: String
+
+        init(_ name: String) {
+            hash = BucketHash.hash(Array(name.utf8))
+            text = String(shortening: name.utf8)
+        }
+    }
+
+    private final class Entry {
+        var drop: RecentDrop
+        let tenant: String
+        /// Nil if the entry sums the drops of any clients.
+        var client: Name?
+        /// The topics of the newest samples, oldest first.
+        var topics: [Name] = []
+        /// Whether some drops have topics that may be missing from `topics`.
+        var isIncomplete = false
+        var cause: EventCause
+        var samples = RateWindow()
+
+        init(_ drop: RecentDrop, tenant: String) {
+            self.drop = drop
+            self.tenant = tenant
+            cause = drop.reason.cause
+        }
+    }
+
+    private var newer: [Key: Entry] = [:]
+    private var older: [Key: Entry] = [:]
+    private var samples = RateWindow()
+    /// The time of the current turn, in milliseconds since 1970.
+    package var milliseconds: UInt64 = 0
+
+    package init() {}
+
+    package var count: Int { newer.count + older.count }
+
+    // MARK: Recording
+
+    /// `client` is a hash that identifies the client, or 0 if only the record names it.
+    @inline(never)
+    package mutating func add(
+        _ reason: DropReason, kind: EventKind, _ tenant: TenantSlot, count: Int, client: UInt64,
+        _ build: () -> EventRecord
+    ) {
+        func key(_ client: UInt64) -> Key {
+            Key(tenant: tenant.index, kind: kind, reason: reason, client: client)
+        }
+        let known = client == 0 ? nil : find(key(client))
+        let isSampled =
+            known?.samples.take(DiagnosticLimits.dropSamplesPerEntry, at: milliseconds) != false
+            && samples.take(DiagnosticLimits.dropSamplesPerSecond, at: milliseconds)
+        let entry: Entry
+        if isSampled {
+            let record = build()
+            let name = Name(record.tenant + "/" + (record.subject?.clientID ?? ""))
+            let own = key(client == 0 ? name.hash : client)
+            entry = known ?? find(own) ?? insert(own, record)
+            sample(record, into: entry)
+        } else {
+            entry = known ?? find(key(0)) ?? insert(key(0), build())
+            entry.isIncomplete = true
+        }
+        entry.drop.count += count
+        entry.drop.lastAt = milliseconds
+    }
+
+    private mutating func find(_ key: Key) -> Entry? {
+        if let entry = newer[key] { return entry }
+        guard let entry = older.removeValue(forKey: key) else { return nil }
+        keep(entry, key)
+        return entry
+    }
+
+    private mutating func insert(_ key: Key, _ record: EventRecord) -> Entry {
+        let entry = Entry(RecentDrop(key.reason, at: milliseconds), tenant: record.tenant)
+        entry.drop.isOfSubscriber = Self.details(record, key.reason).isOfSubscriber
+        if key.client != 0, let name = record.subject?.clientID, !name.isEmpty {
+            entry.client = Name(name)
+        }
+        keep(entry, key)
+        return entry
+    }
+
+    private mutating func keep(_ entry: Entry, _ key: Key) {
+        if newer.count >= DiagnosticLimits.dropEntriesKept { (older, newer) = (newer, [:]) }
+        newer[key] = entry
+    }
+
+    private func sample(_ record: EventRecord, into entry: Entry) {
+        let reason = entry.drop.reason
+        entry.cause = record.cause ?? reason.cause
+        guard let topic = Self.details(record, reason).topic.map(Name.init) else { return }
+        entry.topics.removeAll { $0.hash == topic.hash }
+        entry.topics.append(topic)
+        guard entry.topics.count > DiagnosticLimits.topicsPerDropEntry else { return }
+        entry.topics.removeFirst()
+        entry.isIncomplete = true
+    }
+
+    private static func details(_ record: EventRecord, _ reason: DropReason) -> DroppedMessages {
+        DroppedMessages(record.event, reason: reason, count: 1, isClientMessage: false)
+    }
+
+    // MARK: Queries
+
+    /// Returns the most relevant drops for a receiver, for a shared group that matches the topic,
+    /// and of the topic before a receiver was chosen. `publisher` is empty if it is not known.
+    package func drops(
+        for name: AdminSessionName, topic: [UInt8], publisher: [UInt8], _ settings: TenantSettings
+    ) -> [RecentDrop] {
+        let (receiver, sender) = (BucketHash.hash(name.clientID), BucketHash.hash(publisher))
+        let topicHash = BucketHash.hash(topic)
+        let span = UInt64(DiagnosticLimits.unattributedDropTime.nanoseconds / 1_000_000)
+        var found: [(drop: RecentDrop, cause: EventCause)] = []
+        for entry in [older.values, newer.values].joined() where entry.tenant == name.tenant.text {
+            let same = entry.topics.first { $0.hash == topicHash }
+            let isOfSender = !entry.drop.isOfSubscriber && entry.client?.hash == sender
+            // A flood on one topic is incomplete too, but it says nothing about other topics.
+            let isOpen =
+                entry.topics.isEmpty || entry.isIncomplete && (entry.topics.count > 1 || isOfSender)
+            let isRelevant =
+                if entry.drop.isOfSubscriber, let client = entry.client {
+                    client.hash == receiver || Self.isGroup(client.text, matching: topic)
+                } else {
+                    same != nil || isOpen && (isOfSender || entry.drop.lastAt + span > milliseconds)
+                }
+            guard isRelevant else { continue }
+            var drop = entry.drop
+            drop.clientID = entry.client?.text ?? ""
+            drop.topic = (same ?? entry.topics.last)?.text ?? ""
+            drop.hasOtherTopics = entry.topics.count > 1
+            drop.mayConcernTopic = same != nil || isOpen && entry.client != nil
+            found.append((drop, entry.cause))
+        }
+        found.sort { $0.drop.isMoreRelevant(than: $1.drop) }
+        return found.prefix(DiagnosticLimits.dropsShown).map { one in
+            var drop = one.drop
+            drop.cause = one.cause.explained(settings)
+            return drop
+        }
+    }
+
+    private static func isGroup(_ name: String, matching topic: [UInt8]) -> Bool {
+        guard name.utf8.first == UInt8(ascii: "$"), let shared = SharedName(Array(name.utf8)) else {
+            return false
+        }
+        return shared.filter.withUnsafeBytes { filter in
+            topic.withUnsafeBytes { TopicMatch.matches(filter: filter, topic: $0) }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+import Base
+
+/// One fact that `why` reports.
+package struct Finding: Equatable, Sendable {
+    /// What the fact means for the message. The strongest effect decides the verdict.
+    package enum Effect: UInt8, Sendable {
+        case none, delays, mayPrevent, prevents
+    }
+
+    /// A stable name for programs.
+    package let code: String
+    package let effect: Effect
+    package let text: String
+
+    package init(_ code: String, _ effect: Effect, _ text: String) {
+        self.code = code
+        self.effect = effect
+        self.text = text
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(text: code)
+        writer.append(effect.rawValue)
+        writer.append(text: text)
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        code = try reader.text(bytes)
+        guard let effect = Effect(rawValue: try reader.readUInt8(bytes)) else {
+            throw ByteShortage()
+        }
+        self.effect = effect
+        text = try reader.text(bytes)
+    }
+}

@@ -1,0 +1,59 @@
+import Base
+import Policy
+
+/// The messages that one worker has dropped for one client and reason.
+package struct RecentDrop: Equatable, Sendable {
+    package let reason: DropReason
+    package var count = 0
+    /// Milliseconds since 1970.
+    package var firstAt: UInt64
+    package var lastAt: UInt64
+    /// Whether `clientID` names the receiver of the messages, and not their publisher.
+    package var isOfSubscriber = false
+    /// A client ID or the filter of a shared group. Empty if the client is not known.
+    package var clientID = ""
+    /// The topic of one of the messages, or empty.
+    package var topic = ""
+    package var hasOtherTopics = false
+    /// Whether some of the messages had the topic of the query, or may have had it.
+    package var mayConcernTopic = false
+    /// The cause of the newest sample, with the options that control it.
+    package var cause = ""
+
+    package init(_ reason: DropReason, at milliseconds: UInt64) {
+        self.reason = reason
+        firstAt = milliseconds
+        lastAt = milliseconds
+    }
+
+    /// The order in which drops are chosen if there are too many to show.
+    package func isMoreRelevant(than other: RecentDrop) -> Bool {
+        guard mayConcernTopic == other.mayConcernTopic else { return mayConcernTopic }
+        return (other.lastAt, reason.rawValue, clientID, topic, count)
+            < (lastAt, other.reason.rawValue, other.clientID, other.topic, other.count)
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(reason.rawValue)
+        writer.append(amount: count)
+        for time in [firstAt, lastAt] { writer.append(bigEndian: time) }
+        for flag in [isOfSubscriber, hasOtherTopics, mayConcernTopic] { writer.append(flag: flag) }
+        for text in [clientID, topic, cause] { writer.append(text: text) }
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        guard let reason = DropReason(rawValue: try reader.readUInt8(bytes)) else {
+            throw ByteShortage()
+        }
+        self.reason = reason
+        count = try reader.amount(bytes)
+        firstAt = try reader.readUInt64(bytes)
+        lastAt = try reader.readUInt64(bytes)
+        isOfSubscriber = try reader.flag(bytes)
+        hasOtherTopics = try reader.flag(bytes)
+        mayConcernTopic = try reader.flag(bytes)
+        clientID = try reader.text(bytes)
+        topic = try reader.text(bytes)
+        cause = try reader.text(bytes)
+    }
+}
