@@ -69,8 +69,10 @@ struct TraceCommand: CtlSubcommand {
             let isLast = interrupted.wait(timeout: .now() + Self.pollInterval) == .success
             let batch = try api.send(.GET, path)
             let records = try batch.items("records")
-            let lines = records.flatMap {
-                (options.json ? $0.encoded : Array(line($0).utf8)) + [0x0A]
+            var lines: [UInt8] = []
+            for record in records {
+                lines += options.json ? record.encoded : Array(line(record).utf8)
+                lines.append(0x0A)
             }
             // A reader such as `head` may close the pipe once it has seen enough.
             guard (try? FileHandle.standardOutput.write(contentsOf: lines)) != nil else {
