@@ -40,7 +40,9 @@ if ! mkdir -p "$root"/{bin,share/apus} || [ ! -w "$root/bin" ]; then
     exit 1
 fi
 
-files=$(cd "$tree" && find . -mindepth 2 -type f -printf '%P\n' | sort)
+# A node that has run in the unpacked tarball has left its data there, which must not be copied.
+files=$(cd "$tree" && find . -type f -regextype posix-extended \
+    -regex '\./(bin/apus(-perf)?|(lib/apus|share)/.*)' -printf '%P\n' | sort)
 # Remove the files of an earlier installation that this one does not replace.
 [ ! -f "$manifest" ] || comm -23 <(sort "$manifest") <(echo "$files") | remove_files
 echo "$files" >"$manifest"

@@ -39,6 +39,16 @@ class TarballTest(unittest.TestCase):
         self.assertEqual([path for path in target.rglob("*") if path.is_file()], [other])
         self.assertIn("not installed", run("make", "-C", REPOSITORY, "uninstall", *options, check=False).stderr)
 
+    def test_install_does_not_copy_the_data_of_a_node_that_ran_in_the_tarball(self):
+        tree, target = new_directory(), new_directory()
+        shipped = ["bin/apus", "bin/apus-perf", "lib/apus/liburing.so.2", "share/man/man1/apus.1"]
+        for name in shipped + ["data/log/1", "bin/data/log/1", "tls/server.key"]:
+            (tree / name).parent.mkdir(parents=True, exist_ok=True)
+            (tree / name).touch(0o755)
+        run(REPOSITORY / "Packaging/install.sh", tree, env=os.environ | {"DESTDIR": "", "PREFIX": str(target)})
+        installed = [str(path.relative_to(target)) for path in target.rglob("*") if path.is_file()]
+        self.assertCountEqual(installed, shipped + ["share/apus/installed-files"])
+
     def test_manual_pages_render_without_warnings_and_list_the_options(self):
         pages = {path.stem: run("man", "--warnings", "--local-file", path, env=os.environ | {"LC_ALL": "C.UTF-8"})
                  for path in (STAGE / "share/man/man1").iterdir()}
