@@ -14,16 +14,18 @@ struct Exchange: Sendable {
     var parameters: [String] = []
     var query = ""
     var json: String?
+    var headers: [String] = []
 
     init(
         _ operation: String, _ status: Int, _ parameters: [String] = [], query: String = "",
-        json: String? = nil
+        json: String? = nil, headers: [String] = []
     ) {
         self.operation = operation
         self.status = status
         self.parameters = parameters
         self.query = query
         self.json = json
+        self.headers = headers
     }
 }
 
@@ -172,6 +174,63 @@ struct OpenAPITests {
         Exchange("removeNode", 400, ["1"], query: "?force=maybe"),
     ]
 
+    /// The session `kept` has an unacknowledged message, and is a member of the group `team`.
+    private static let dataExchanges: [Exchange] = [
+        Exchange("publish", 200, json: #"{"topic": "a"}"#, headers: ["Idempotency-Key: one"]),
+        Exchange("publish", 422, json: #"{"topic": "b"}"#, headers: ["Idempotency-Key: one"]),
+        Exchange("publishOnce", 200, ["two"], json: #"{"topic": "jobs", "qos": 1}"#),
+        Exchange("publishOnce", 422, ["two"], json: #"{"topic": "other"}"#),
+        Exchange("publishOnce", 400, ["%01"], json: #"{"topic": "a"}"#),
+        Exchange("publishBatch", 200, json: #"{"messages": [{"topic": "a"}, {"topic": "+"}]}"#),
+        Exchange(
+            "publishBatch", 200, json: #"{"messages": [{"topic": "a"}], "idempotencyKey": "b"}"#),
+        Exchange("publishBatch", 400, json: #"{"messages": []}"#),
+        Exchange("listSubscribers", 200, query: "?topic=kept/1"),
+        Exchange("listSubscribers", 422, query: "?topic=%23"),
+        Exchange("showSessionQueue", 200, ["kept"]), Exchange("showSessionQueue", 404, ["nobody"]),
+        Exchange("listGroups", 200), Exchange("showGroupQueue", 200, ["$share%2Fteam%2Fjobs"]),
+        Exchange("showGroupQueue", 404, ["$share%2Fnone%2Fjobs"]),
+        Exchange("disconnectClients", 400, json: #"{"user": ""}"#),
+        Exchange("disconnectClients", 200, json: #"{"clientIDs": ["nobody"]}"#),
+        Exchange("disconnectClients", 200, json: #"{"all": true}"#),
+        Exchange("expireSessions", 200, json: #"{"idleSeconds": 0}"#),
+        Exchange("expireSessions", 400, json: "{}"),
+        Exchange("expireRetained", 200, json: #"{"ageSeconds": 0, "filter": "r/#"}"#),
+        Exchange("expireRetained", 422, json: #"{"ageSeconds": 0, "filter": "r#"}"#),
+    ]
+
+    private static let configurationExchanges: [Exchange] = [
+        Exchange("putTenant", 201, ["acme"], json: #"{"settings": {"SessionInboxSize": 5}}"#),
+        Exchange("putTenant", 412, ["acme"], json: "{}", headers: ["If-None-Match: *"]),
+        Exchange("putTenant", 422, ["acme"], json: #"{"settings": {"Unknown": 5}}"#),
+        Exchange("patchTenant", 200, ["acme"], json: #"{"reset": ["SessionInboxSize"]}"#),
+        Exchange("listTenants", 200), Exchange("showTenant", 200, ["acme"]),
+        Exchange("showTenant", 404, ["unknown"]),
+        Exchange("putUser", 201, ["anna"], query: "?tenant=acme", json: #"{"password": "x"}"#),
+        Exchange("putUser", 422, ["anna"], json: "{}"),
+        Exchange("importUsers", 200, json: #"{"users": [{"name": "bob", "password": "x"}]}"#),
+        Exchange("importUsers", 422, json: #"{"users": [{"name": "bob"}]}"#),
+        Exchange("listUsers", 200), Exchange("showUser", 200, ["bob"]),
+        Exchange("deleteUser", 204, ["bob"]), Exchange("deleteUser", 404, ["bob"]),
+        Exchange("showUser", 404, ["bob"]),
+        Exchange("putRules", 201, json: #"{"text": "default allow"}"#),
+        Exchange("putRules", 422, json: #"{"text": "nonsense"}"#),
+        Exchange("listRules", 200), Exchange("showRules", 200), Exchange("deleteRules", 204),
+        Exchange("showRules", 404),
+        Exchange("createBan", 201, json: #"{"client": "x", "durationSeconds": 60, "reason": "y"}"#),
+        Exchange("createBan", 422, json: "{}"),
+        Exchange("importBans", 200, json: #"{"bans": [{"network": "203.0.113.0/24"}]}"#),
+        Exchange("listBans", 200), Exchange("deleteBan", 204, query: "?client=x"),
+        Exchange("deleteBan", 404, query: "?client=x"),
+        Exchange("createKey", 201, json: #"{"name": "app", "role": "viewer"}"#),
+        Exchange("createKey", 409, json: #"{"name": "app", "role": "viewer"}"#),
+        Exchange("listKeys", 200), Exchange("showKey", 200, ["app"]),
+        Exchange("deleteKey", 204, ["app"]), Exchange("showKey", 404, ["app"]),
+        Exchange("deleteTenant", 409, ["acme"]),
+        Exchange("deleteTenant", 204, ["acme"], query: "?purge=true"),
+        Exchange("deleteTenant", 404, ["acme"]),
+    ]
+
     @Test("operations respond as the document describes")
     func responses() throws {
         let rig = try AdminRig { _ in
@@ -188,20 +247,19 @@ struct OpenAPITests {
             rig.client("away", isStored: true),
         ]
         clients[1].subscribe("kept/#")
+        clients[1].subscribe("$share/team/jobs")
         #expect(rig.request("DELETE", "/api/v1/sessions/away")?.status == 204)
         waitUntilOffline(rig)
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
-            for exchange in Self.exchanges {
+            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges {
                 check(exchange, rig)
                 seen.insert(exchange.operation)
             }
         }
-        // Tests/EndToEnd calls all operations, and `make fuzz-api` checks their schemas.
-        let required = operations.filter { _, operation in
-            ["health", "node", "cluster"].contains(operation.description["tags"]?.list?.first?.text)
-        }
-        #expect(seen.isSuperset(of: required.keys))
+        // Tests/EndToEnd calls the operations for troubleshooting.
+        let required = operations.filter { $1.description["tags"] != .list(["troubleshooting"]) }
+        #expect(Set(required.keys).subtracting(seen) == [])
     }
 
     /// Waits until the session `away` is shown as offline, which happens once its owner has been
@@ -223,7 +281,8 @@ struct OpenAPITests {
         let path = operation.path.split(separator: "/", omittingEmptySubsequences: false).map {
             $0.hasPrefix("{") ? parameters.popFirst() ?? "" : String($0)
         }.joined(separator: "/")
-        let reply = rig.request(operation.method, path + exchange.query, json: exchange.json)
+        let reply = rig.request(
+            operation.method, path + exchange.query, json: exchange.json, headers: exchange.headers)
         let comment = Comment(rawValue: "\(exchange): \(reply?.text ?? "no response")")
         guard let reply, reply.status == exchange.status else {
             Issue.record("\(exchange): \(reply?.status ?? 0) \(reply?.text ?? "")")

@@ -14,6 +14,9 @@ enum PublishEndpoint {
         try request.allowQuery()
         let publish = try AdminPublish(try request.decode(PublishBody.self), request)
         request.audit.describe("topic \(publish.message.topic.text)")
+        if let key = try BatchEndpoint.key(of: request) {
+            return .json(try await BatchEndpoint.publishOnce(publish, key: key, request.client))
+        }
         // Choose the worker by topic, so that messages published in order are delivered in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard

@@ -45,7 +45,10 @@ package struct Route: Sendable {
     }
 
     /// True for the routes that publish messages, which programs may call at a high rate.
-    var isPublish: Bool { path.hasPrefix("/api/v1/publish") || path == "/pub" }
+    var isPublish: Bool {
+        path.hasPrefix("/api/v1/publish") || path.hasPrefix("/api/v1/messages/")
+            || method == "POST" && (path == "/pub" || path == "/retain")
+    }
 
     /// The segments of the path template, with nil for each parameter.
     var pattern: [String?] {

@@ -46,6 +46,9 @@ struct SchemaChecker {
         case "minLength":
             return value.text.map { $0.count >= rule.value.integer ?? 0 } ?? true
                 ? [] : ["too short"]
+        case "maxLength":
+            return value.text.map { $0.count <= rule.value.integer ?? 0 } ?? true
+                ? [] : ["too long"]
         case "minItems":
             return value.list.map { $0.count >= rule.value.integer ?? 0 } ?? true
                 ? [] : ["too short"]

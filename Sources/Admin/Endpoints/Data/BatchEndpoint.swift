@@ -1,5 +1,6 @@
 import Base
 import Broker
+import HTTPTypes
 import MQTT
 import NIOCore
 import Policy
@@ -28,7 +29,7 @@ enum BatchEndpoint {
             throw .member("messages", "a list of 1 to \(DataLimits.itemsMax) messages")
         }
         let publishes = try body.publishes(request)
-        let key = try body.idempotencyKey.map(key)
+        let key = try key(of: request, inBody: body.idempotencyKey)
         let client = request.client
         let end = client.limit(DataLimits.batchTime)
         var results: [PublishResult] = []
@@ -46,6 +47,17 @@ enum BatchEndpoint {
         let failed = results.count { $0.error != nil }
         request.audit.describe("\(results.count) messages, \(failed) failed")
         return .json(BatchResult(results: results, failed: failed))
+    }
+
+    /// Returns the key in the `Idempotency-Key` header or in the body, if there is one.
+    static func key(of request: AdminRequest, inBody: String? = nil) throws(Problem) -> [UInt8]? {
+        let inHeader = request.headers.filter { $0.name.canonicalName == "idempotency-key" }
+        let texts = Set(inHeader.map(\.value) + [inBody].compactMap { $0 })
+        guard texts.count <= 1 else {
+            throw .badRequest(
+                "idempotencyKeyInvalid", "the request has different idempotency keys; send one")
+        }
+        return try texts.first.map(key)
     }
 
     private static func key(_ text: String) throws(Problem) -> [UInt8] {

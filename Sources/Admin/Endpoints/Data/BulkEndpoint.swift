@@ -141,6 +141,7 @@ private struct DisconnectBody: Decodable {
     /// A forgotten or empty member must not select all clients of the tenant.
     func checkSelection() throws(Problem) {
         guard prefix != "" else { throw .member("prefix", "a text that is not empty") }
+        guard user != "" else { throw .member("user", "a text that is not empty") }
         let hasConditions = prefix != nil || user != nil || address != nil || node != nil
         guard [clientIDs != nil, hasConditions, all == true].count(where: { $0 }) == 1 else {
             throw .badRequest(
