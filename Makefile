@@ -4,6 +4,7 @@
 SWIFT ?= swift
 CORE = APUS_CORE=1 $(SWIFT)
 SWIFT_FILES = Package.swift Sources Tests Perf
+CONSOLE_FILES = Sources/Admin/Resources/Console
 
 .DEFAULT_GOAL := test
 .PHONY: run test conformance core deps format lint docs data fuzz sanitize bench bench-check \
@@ -32,10 +33,12 @@ core: deps ## build and test the modules up to Broker, without the large librari
 format: ## format the Swift files
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)
 
-lint: .build-lint/installed ## run swift format, shellcheck, ruff and mypy
+lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint and tsc
 	@Packaging/install-deps.sh --lint
 	$(SWIFT) format lint --strict --parallel --recursive $(SWIFT_FILES)
 	Packaging/lint-scripts.sh
+	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
+	tsc --project $(CONSOLE_FILES)
 
 # Debian 12 has no ruff, so ruff and mypy come from PyPI, into a virtual environment.
 .build-lint/installed: Packaging/lint-requirements.txt
@@ -106,6 +109,13 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 	$(SWIFT) build -c release --product apus
 	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
+
+.PHONY: console-test
+console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
+	Packaging/install-deps.sh --console
+	$(SWIFT) build -c release --product apus
+	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/EndToEnd /usr/bin/python3 -B -m unittest \
+		discover --start-directory Tests/Console
 
 .PHONY: callback-latency
 callback-latency: deps ## compare established clients' latency with a hanging callback and without

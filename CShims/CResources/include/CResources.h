@@ -13,4 +13,13 @@ typedef struct {
 /// The fragments of the OpenAPI document. Each one is followed by a zero byte.
 apus_resource apus_openapi_fragments(void);
 
+/// An embedded text file. Both strings end with a zero byte.
+typedef struct {
+    const char *_Nonnull name;
+    const unsigned char *_Nonnull text;
+} apus_text_file;
+
+/// A file of the web console, or null if `index` is past the last one.
+const apus_text_file *_Nullable apus_console_file(size_t index);
+
 #endif

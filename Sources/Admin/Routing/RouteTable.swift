@@ -35,6 +35,7 @@ package enum RouteTable {
 
     /// The routes that a listener serves.
     static func routes(for options: AdminOptions) -> [Route] {
-        routes + (options.servesBifroMQ ? BifroMQAPI.routes : BifroMQAPI.disabledRoutes)
+        routes + ConsoleEndpoint.routes
+            + (options.servesBifroMQ ? BifroMQAPI.routes : BifroMQAPI.disabledRoutes)
     }
 }

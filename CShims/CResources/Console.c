@@ -1,0 +1,135 @@
+// The files of the web console.
+#include "CResources.h"
+
+#pragma clang diagnostic ignored "-Wc23-extensions"
+
+// One entry for each file of the folder that a browser loads.
+static const apus_text_file console_files[] = {
+    {"access.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/access.js" suffix(, 0)
+    }},
+    {"api.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/api.js" suffix(, 0)
+    }},
+    {"dialog.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/dialog.js" suffix(, 0)
+    }},
+    {"dom.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/dom.js" suffix(, 0)
+    }},
+    {"format.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/format.js" suffix(, 0)
+    }},
+    {"forms.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/forms.js" suffix(, 0)
+    }},
+    {"icon.svg", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/icon.svg" suffix(, 0)
+    }},
+    {"icons.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/icons.js" suffix(, 0)
+    }},
+    {"index.html", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/index.html" suffix(, 0)
+    }},
+    {"layout.css", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/layout.css" suffix(, 0)
+    }},
+    {"live.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/live.js" suffix(, 0)
+    }},
+    {"location.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/location.js" suffix(, 0)
+    }},
+    {"login.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/login.js" suffix(, 0)
+    }},
+    {"main.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/main.js" suffix(, 0)
+    }},
+    {"message.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/message.js" suffix(, 0)
+    }},
+    {"metrics-history.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/metrics-history.js" suffix(, 0)
+    }},
+    {"nodes.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/nodes.js" suffix(, 0)
+    }},
+    {"page-bans.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-bans.js" suffix(, 0)
+    }},
+    {"page-client.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-client.js" suffix(, 0)
+    }},
+    {"page-clients.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-clients.js" suffix(, 0)
+    }},
+    {"page-cluster.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-cluster.js" suffix(, 0)
+    }},
+    {"page-messages.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-messages.js" suffix(, 0)
+    }},
+    {"page-overview.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-overview.js" suffix(, 0)
+    }},
+    {"page-queues.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-queues.js" suffix(, 0)
+    }},
+    {"page-retained.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-retained.js" suffix(, 0)
+    }},
+    {"page-tenants.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-tenants.js" suffix(, 0)
+    }},
+    {"page-trace.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-trace.js" suffix(, 0)
+    }},
+    {"page-users.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-users.js" suffix(, 0)
+    }},
+    {"page-why.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-why.js" suffix(, 0)
+    }},
+    {"pages.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/pages.js" suffix(, 0)
+    }},
+    {"shell.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/shell.js" suffix(, 0)
+    }},
+    {"table.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/table.js" suffix(, 0)
+    }},
+    {"theme.css", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/theme.css" suffix(, 0)
+    }},
+    {"theme.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/theme.js" suffix(, 0)
+    }},
+    {"time-chart.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/time-chart.js" suffix(, 0)
+    }},
+    {"toast.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/toast.js" suffix(, 0)
+    }},
+    {"topic-tree.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/topic-tree.js" suffix(, 0)
+    }},
+    {"trace-view.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/trace-view.js" suffix(, 0)
+    }},
+    {"widgets.css", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/widgets.css" suffix(, 0)
+    }},
+    {"widgets.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/widgets.js" suffix(, 0)
+    }},
+    {"chart.min.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/vendor/chart.min.js" suffix(, 0)
+    }},
+};
+
+const apus_text_file *apus_console_file(size_t index) {
+    return index < sizeof console_files / sizeof *console_files ? &console_files[index] : NULL;
+}

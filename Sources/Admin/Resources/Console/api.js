@@ -1,0 +1,88 @@
+// Calls the HTTP API of the node that served the console.
+
+const keyItem = "apus.key";
+/** A little longer than the server's own request timeout. */
+const timeoutMilliseconds = 20000;
+
+/** A failed request. `status` is 0 if there was no response. */
+export class APIError extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/**
+ * Keeps the API key until the browser tab is closed. An empty key is forgotten.
+ * @param {string} key
+ */
+export function setKey(key) {
+  if (key) sessionStorage.setItem(keyItem, key);
+  else sessionStorage.removeItem(keyItem);
+}
+
+/**
+ * Encodes a name as one segment of a path.
+ * @param {string} name
+ */
+export function segment(name) {
+  // Browsers resolve these even if they are percent-encoded, which would address something else.
+  if (name === "." || name === "..") {
+    throw new Error(`a browser cannot request the name '${name}'; use apus ctl`);
+  }
+  return encodeURIComponent(name);
+}
+
+/**
+ * Encodes the parameters that have a value. The API does not read `+` as a space, which rules out
+ * URLSearchParams.
+ * @param {Query} query
+ */
+export function queryText(query) {
+  const pairs = Object.entries(query)
+    .filter(([, value]) => value !== undefined && value !== "")
+    .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
+  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+}
+
+/**
+ * Sends a request and returns the decoded response. A refused key also raises the event
+ * `keyrefused` on the window.
+ * @param {string} method
+ * @param {string} path below /api/v1
+ * @param {Query} query
+ * @param {object} [body]
+ * @param {Record<string, string>} [extraHeaders]
+ * @returns {Promise<any>}
+ */
+export async function request(method, path, query = {}, body, extraHeaders) {
+  const headers = new Headers(extraHeaders);
+  const key = sessionStorage.getItem(keyItem);
+  if (key) headers.set("Authorization", `Bearer ${key}`);
+  if (body) headers.set("Content-Type", "application/json");
+  const timeout = new AbortController();
+  setTimeout(() => timeout.abort(), timeoutMilliseconds);
+  // The URL is relative, so the console also works under a path prefix of a proxy.
+  const response = await fetch(`api/v1${path}${queryText(query)}`, {
+    method, headers, body: JSON.stringify(body), signal: timeout.signal,
+  }).catch(() => {
+    throw new APIError(0, "the node does not respond; check that it is running and reachable");
+  });
+  if (response.ok) {
+    const text = await response.text();
+    return text ? JSON.parse(text) : undefined;
+  }
+  if (response.status === 401) window.dispatchEvent(new Event("keyrefused"));
+  const problem = await response.json().catch(() => ({}));
+  throw new APIError(response.status, problem.detail ?? `HTTP status ${response.status}`);
+}
+
+/**
+ * @param {string} path below /api/v1
+ * @param {Query} [query]
+ */
+export const get = (path, query) => request("GET", path, query);

@@ -1,0 +1,66 @@
+// Turns numbers, sizes and times into text.
+
+const whole = new Intl.NumberFormat("en");
+const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+const missing = "–";
+
+/** @param {number | undefined} value */
+export const count = (value) => (value === undefined ? missing : whole.format(value));
+
+/** @param {number | undefined} value */
+export const compact = (value) => (value === undefined ? missing : short.format(value));
+
+/**
+ * @param {number} value
+ * @param {string} noun
+ */
+export const plural = (value, noun) => `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+/** @param {number | undefined} value */
+export function bytes(value) {
+  if (value === undefined) return missing;
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(Math.floor(Math.log2(Math.max(value, 1)) / 10), units.length - 1);
+  return `${Number((value / 1024 ** power).toFixed(power === 0 ? 0 : 1))} ${units[power]}`;
+}
+
+/** @param {number | undefined} seconds */
+export function duration(seconds) {
+  if (seconds === undefined) return missing;
+  if (seconds === 0) return "0 s";
+  /** @type {[number, string][]} */
+  const units = [[86400, "d"], [3600, "h"], [60, "min"], [1, "s"], [1e-3, "ms"]];
+  const [size, unit] = units.find((candidate) => seconds >= candidate[0]) ?? [1e-6, "µs"];
+  return `${Number((seconds / size).toPrecision(3))} ${unit}`;
+}
+
+/**
+ * The local time of day.
+ * @param {number} milliseconds since 1970
+ */
+export const time = (milliseconds) => new Date(milliseconds).toLocaleTimeString("en-GB");
+
+/** @param {number} milliseconds since 1970 */
+export function preciseTime(milliseconds) {
+  return `${time(milliseconds)}.${String(milliseconds % 1000).padStart(3, "0")}`;
+}
+
+/**
+ * The local date and time. Swedish notation is that of ISO 8601.
+ * @param {number | undefined} milliseconds since 1970
+ */
+export function dateTime(milliseconds) {
+  return milliseconds === undefined ? missing : new Date(milliseconds).toLocaleString("sv");
+}
+
+/**
+ * Turns `queueFull` into `queue full`.
+ * @param {string} name
+ */
+export const words = (name) => name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase();
+
+/** @param {unknown} error */
+export function errorText(error) {
+  const text = error instanceof Error ? error.message : String(error);
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -1,0 +1,32 @@
+// Line icons on a grid of 24 by 24 units.
+
+const namespace = "http://www.w3.org/2000/svg";
+
+const paths = {
+  chart: "M4 4v16h16M8 15l4-5 3 3 5-7",
+  servers: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
+  device: "M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4",
+  tree: "M4 3h6v4H4zM14 9h6v4h-6zM14 17h6v4h-6zM7 7v12h7M7 11h7",
+  queue: "M4 6v12M9 6v12M14 12h7M18 9l3 3-3 3",
+  building: "M3 21h18M6 21V4h12v17M10 8h4M10 12h4M12 21v-4",
+  sliders: "M4 7h16M4 17h16M9 4v6M15 14v6",
+  person: "M8 8a4 4 0 1 0 8 0 4 4 0 0 0-8 0M5 21c0-8 14-8 14 0",
+  ban: "M3 12a9 9 0 1 0 18 0 9 9 0 0 0-18 0M6 6l12 12",
+  question: "M3 12a9 9 0 1 0 18 0 9 9 0 0 0-18 0M9.5 9.5c0-3 5-3 5 0 0 2-2.5 1.5-2.5 4M12 17h.01",
+  pulse: "M3 12h4l3-7 4 14 3-7h4",
+  arrows: "M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4",
+  contrast: "M3 12a9 9 0 1 0 18 0 9 9 0 0 0-18 0M12 3v18M12 9h8M12 15h8",
+  exit: "M10 4H5v16h5M10 12h10M16 8l4 4-4 4",
+};
+
+/** @typedef {keyof typeof paths} IconName */
+
+/** @param {IconName} name */
+export function icon(name) {
+  const svg = document.createElementNS(namespace, "svg");
+  svg.setAttribute("viewBox", "0 0 24 24");
+  svg.setAttribute("class", "icon");
+  svg.setAttribute("aria-hidden", "true");
+  svg.appendChild(document.createElementNS(namespace, "path")).setAttribute("d", paths[name]);
+  return svg;
+}

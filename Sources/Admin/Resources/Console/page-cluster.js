@@ -1,0 +1,124 @@
+// The nodes, the map of ranges, and the balancer.
+
+import { get, request } from "./api.js";
+import { openDialog } from "./dialog.js";
+import { el } from "./dom.js";
+import { bytes, compact, count, dateTime, plural, words } from "./format.js";
+import { button } from "./forms.js";
+import { live } from "./live.js";
+import { clusterHealth, dot, nodeName, nodeState, seriesClass } from "./nodes.js";
+import { table } from "./table.js";
+import { confirmChange } from "./toast.js";
+import { badge, card, facts, grid, meter, mono, muted, row } from "./widgets.js";
+
+const stores = {
+  dist: "Subscriptions", inbox: "Sessions and queues", retain: "Retained messages",
+  system: "Membership and configuration",
+};
+
+/** @param {PageContext} context */
+export function clusterPage({ signal }) {
+  /** @type {() => Promise<[NodeList, {ranges: KeyRange[]}, Balancer]>} */
+  const load = () =>
+    Promise.all([get("/cluster/nodes"), get("/cluster/ranges"), get("/cluster/balancer")]);
+  return live(signal, load, ([list, { ranges }, balancer]) => [
+    clusterHealth(list),
+    grid("nodes", list.nodes.map((node, index) => nodeCard(node, index, balancer.loops))),
+    rangeMap(ranges, list.nodes),
+    balancerCard(balancer),
+  ]);
+}
+
+/**
+ * @param {ClusterNode} node
+ * @param {number} index
+ * @param {LoopLoad[]} allLoops
+ */
+function nodeCard(node, index, allLoops) {
+  const loops = allLoops.filter((loop) => loop.node === node.id);
+  const busiest = Math.max(...loops.map((loop) => loop.utilizationPercent));
+  return card({ title: [dot(index), nodeName(node)], actions: [nodeState(node), drainButton(node)] },
+    facts({
+      Address: mono(node.address),
+      Version: node.version || undefined,
+      Clients: count(node.clients),
+      Ranges: `leads ${count(node.rangesLed)}, votes in ${count(node.rangesVoted)}`,
+      "Busiest loop": loops.length === 0 ? undefined
+        : [meter(busiest / 100, busiest < 80 ? "info" : "bad"), `${busiest} %`],
+    }));
+}
+
+/** @param {ClusterNode} node */
+function drainButton(node) {
+  const action = node.isDrained ? "Undrain" : "Drain";
+  const effect = node.isDrained
+    ? "The node will accept clients and lead ranges again."
+    : "The node will disconnect its clients, refuse new ones, and give up the ranges that it leads.";
+  const ask = () => openDialog(
+    { title: `${action} node ${node.id}?`, action, isDestructive: !node.isDrained },
+    el("p", {}, effect),
+    async () => {
+      await request(node.isDrained ? "DELETE" : "POST", `/cluster/nodes/${node.id}/drain`);
+      confirmChange(`Node ${node.id} is ${node.isDrained ? "no longer" : "being"} drained.`);
+    });
+  return button(action, ask, { role: "operator", subject: `node ${node.id}` });
+}
+
+/**
+ * @param {KeyRange[]} ranges
+ * @param {ClusterNode[]} nodes
+ */
+function rangeMap(ranges, nodes) {
+  const highestLoad = Math.max(1, ...ranges.map((range) => range.load ?? 0));
+
+  /** @param {KeyRange} range */
+  function rangeTile(range) {
+    const leader = nodes.findIndex((node) => node.id === range.leader);
+    const isServing = leader >= 0 && range.hasMajority;
+    const tile = el("div", { class: `range ${isServing ? seriesClass(leader) : "bad"}` },
+      el("strong", {}, range.id),
+      el("div", {}, isServing ? `Leader ${range.leader}` : "No leader",
+        ` · voters ${range.voters.join(", ")}`),
+      el("div", {}, `${compact(range.load)} ops/s · ${bytes(range.bytes)}`),
+      range.livingVoters < range.voters.length && badge(
+        range.hasMajority ? "warn" : "bad", `${range.livingVoters} of ${range.voters.length} up`));
+    tile.style.setProperty("--heat", `${8 + (32 * (range.load ?? 0)) / highestLoad}%`);
+    return tile;
+  }
+
+  const legend = muted("Colour shows the leader. A stronger shade means more load.");
+  return card({ title: "Ranges", actions: legend }, Object.entries(stores).map(([store, title]) => {
+    const own = ranges.filter((range) => range.store === store);
+    return el("div", {},
+      row(el("h3", {}, title), muted(plural(own.length, "range"))),
+      el("div", { class: "ranges" }, own.map(rangeTile)));
+  }));
+}
+
+/** @type {Column<BalancerDecision>[]} */
+const decisionColumns = [
+  ["Time", (decision) => dateTime(decision.decidedAt), "nowrap"],
+  ["Action", (decision) => words(decision.action)],
+  ["Range", (decision) => mono(decision.range)],
+  ["From", (decision) => `node ${decision.node}, loop ${decision.loop}`, "nowrap"],
+  ["To", ({ targetNode, targetLoop }) => [
+    targetNode !== undefined && `node ${targetNode}`,
+    targetLoop !== undefined && `loop ${targetLoop}`,
+  ].filter(Boolean).join(", ") || "–", "nowrap"],
+  ["Reason", (decision) => words(decision.reason)],
+  ["Outcome", (decision) => words(decision.outcome)],
+];
+
+/** @param {Balancer} balancer */
+function balancerCard({ isPaused, decisions }) {
+  async function toggle() {
+    await request(isPaused ? "DELETE" : "POST", "/cluster/balancer/pause");
+    confirmChange(isPaused ? "The balancer has resumed." : "The balancer is paused.");
+  }
+  const actions = [
+    isPaused && badge("warn", "paused"),
+    button(isPaused ? "Resume" : "Pause", toggle, { role: "operator", subject: "the balancer" }),
+  ];
+  return card({ title: "Balancer decisions", actions },
+    table(decisionColumns, [...decisions].reverse(), "No decision since this node started."));
+}

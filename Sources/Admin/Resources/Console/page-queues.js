@@ -1,0 +1,70 @@
+// Shared groups, and the sessions with the longest queues.
+
+import { segment } from "./api.js";
+import { el, fill } from "./dom.js";
+import { bytes, count, plural } from "./format.js";
+import { button } from "./forms.js";
+import { pageURL } from "./location.js";
+import { queueTable } from "./message.js";
+import { sessionColumns } from "./page-clients.js";
+import { pagedTable, readList, table } from "./table.js";
+import { badge, card, empty, errorNotice, mono, muted, row, stack } from "./widgets.js";
+
+/** The API does not sort by queue length, so the sessions are read in batches of this size. */
+const sessionsPerScan = 10000;
+const slowConsumersMax = 25;
+
+/** @param {PageContext} context */
+export function queuesPage({ tenant, reload }) {
+  /** @type {Column<Group>[]} */
+  const columns = [
+    ["Subscription", ({ name }) =>
+      el("a", { href: pageURL("group", { tenant, group: name }) }, mono(name))],
+    ["Members online", ({ members, onlineMembers }) =>
+      badge(onlineMembers > 0 ? "good" : "warn", `${count(onlineMembers)} of ${count(members)}`)],
+    ["Order", (group) => (group.ordered ? "by topic" : "none")],
+    ["In flight", (group) => count(group.inFlight), "number"],
+    ["Backlog", (group) => count(group.queuedMessages), "number"],
+    ["Backlog size", (group) => bytes(group.queuedBytes), "number"],
+  ];
+  return [
+    card({ title: "Shared groups", actions: button("Refresh", reload) },
+      pagedTable("/groups", { tenant }, columns, "No client has a shared subscription.")),
+    card({ title: "Slow consumers" }, slowConsumers(tenant)),
+  ];
+}
+
+/** @param {string} tenant */
+function slowConsumers(tenant) {
+  const view = stack(empty("Loading…"));
+  /** @type {Session[]} */
+  let longest = [];
+  let scanned = 0;
+
+  /** @param {string} [from] */
+  async function scan(from) {
+    const { items, cursor } = await readList("/sessions", { tenant }, sessionsPerScan, from);
+    scanned += items.length;
+    longest = [...longest, ...items]
+      .filter((session) => session.queuedMessages > 0)
+      .sort((left, right) => right.queuedMessages - left.queuedMessages)
+      .slice(0, slowConsumersMax);
+    const scope = `${cursor ? "the first " : ""}${plural(scanned, "session")}`;
+    fill(view,
+      row(muted(`The longest queues among ${scope}.`),
+        cursor !== undefined && button("Scan more", () => scan(cursor))),
+      table(sessionColumns, longest, "No message is waiting in a queue."));
+  }
+
+  scan().catch((error) => fill(view, errorNotice(error)));
+  return view;
+}
+
+/** @param {PageContext} context */
+export function groupPage({ query: { group = "" }, tenant, reload }) {
+  return [
+    card({ title: ["Members of ", mono(group)], actions: button("Refresh", reload) },
+      pagedTable("/sessions", { tenant, filter: group }, sessionColumns, "The group has no member.")),
+    card({ title: "Backlog" }, queueTable(`/groups/${segment(group)}/queue`, tenant)),
+  ];
+}

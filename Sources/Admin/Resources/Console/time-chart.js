@@ -1,0 +1,116 @@
+// A line chart of samples over time, drawn by Chart.js.
+
+import { el, fill } from "./dom.js";
+import { time } from "./format.js";
+import { gapMilliseconds, windowMilliseconds } from "./metrics-history.js";
+import { dot, seriesClass } from "./nodes.js";
+import { card } from "./widgets.js";
+
+/** The time axis starts at this width, and grows with the history. */
+const shortestWindowMilliseconds = 60000;
+
+/**
+ * @typedef {object} ChartDefinition
+ * @property {string} title
+ * @property {(value: number | undefined) => string} format
+ * @property {number} leastMaximum the value axis reaches at least this far
+ * @property {(samples: Sample[]) => Series[]} series
+ */
+
+export class TimeChart {
+  /**
+   * @param {ChartDefinition} definition
+   * @param {AbortSignal} signal releases the chart
+   */
+  constructor(definition, signal) {
+    /** @private */
+    this.definition = definition;
+    /** @private */
+    this.legend = el("div", { class: "row legend" });
+    const canvas = el("canvas", { role: "img", "aria-label": `Chart: ${definition.title}` });
+    this.element = card({ title: definition.title, actions: this.legend },
+      el("div", { class: "chart" }, canvas));
+    /** @private */
+    this.chart = new Chart(canvas, { type: "line", data: { datasets: [] } });
+    signal.addEventListener("abort", () => this.chart.destroy());
+  }
+
+  /** @param {Sample[]} samples oldest first */
+  draw(samples) {
+    const newest = samples.at(-1);
+    if (!newest) return;
+    const series = this.definition.series(samples);
+    fill(this.legend, series.map(([label, read], index) =>
+      el("span", {}, dot(index), label, el("b", {}, this.definition.format(read(newest))))));
+    this.chart.data.datasets = series.map(([label, read], index) => {
+      const colour = themeColour("--tone", seriesClass(index));
+      return {
+        label,
+        data: samples.map((sample) => ({ x: sample.time, y: read(sample) ?? null })),
+        borderColor: colour,
+        backgroundColor: colour.replace("rgb(", "rgba(").replace(")", ", 0.07)"),
+        fill: "origin",
+      };
+    });
+    const span = Math.max(newest.time - samples[0].time, shortestWindowMilliseconds);
+    this.chart.options = chartOptions(
+      this.definition, newest.time - Math.min(span, windowMilliseconds), newest.time);
+    this.chart.update();
+  }
+}
+
+/**
+ * Resolves a colour of theme.css to `rgb(…)`, which a canvas understands.
+ * @param {string} property
+ * @param {string} [className]
+ */
+function themeColour(property, className) {
+  const probe = document.body.appendChild(el("span", { class: className }));
+  probe.style.color = `var(${property})`;
+  const { color } = getComputedStyle(probe);
+  probe.remove();
+  return color;
+}
+
+/**
+ * @param {ChartDefinition} definition
+ * @param {number} min
+ * @param {number} max
+ */
+function chartOptions({ format, leastMaximum }, min, max) {
+  const font = { family: getComputedStyle(document.body).fontFamily, size: 11 };
+  const ticks = { color: themeColour("--muted"), font, maxRotation: 0, padding: 6 };
+  const step = max - min > 2 * shortestWindowMilliseconds ? 60000 : 20000;
+  /** @param {{ticks: {value: number}[]}} axis */
+  const placeTicks = (axis) => {
+    axis.ticks = [];
+    for (let value = Math.ceil(min / step) * step; value <= max; value += step) {
+      axis.ticks.push({ value });
+    }
+  };
+  /** @typedef {{dataset: {label: string}, parsed: {x: number, y: number}}} Point */
+  const callbacks = {
+    title: (/** @type {Point[]} */ [point]) => time(point.parsed.x),
+    label: (/** @type {Point} */ point) => `${point.dataset.label}: ${format(point.parsed.y)}`,
+  };
+  return {
+    animation: false,
+    maintainAspectRatio: false,
+    spanGaps: gapMilliseconds,
+    interaction: { mode: "index", intersect: false },
+    elements: { point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: "monotone" } },
+    plugins: { legend: { display: false }, tooltip: { callbacks } },
+    scales: {
+      x: {
+        type: "linear", min, max, afterBuildTicks: placeTicks,
+        grid: { display: false, drawBorder: false },
+        ticks: { ...ticks, callback: time, align: "inner" },
+      },
+      y: {
+        beginAtZero: true, suggestedMax: leastMaximum,
+        grid: { color: themeColour("--border"), drawBorder: false, drawTicks: false },
+        ticks: { ...ticks, maxTicksLimit: 5, callback: (/** @type {number} */ y) => format(y) },
+      },
+    },
+  };
+}

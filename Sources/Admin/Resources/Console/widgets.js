@@ -1,0 +1,102 @@
+// The parts that pages are made of, apart from forms and tables.
+
+import { tenant } from "./access.js";
+import { el } from "./dom.js";
+import { errorText } from "./format.js";
+import { pageURL } from "./location.js";
+
+/** @param {Content[]} content */
+export const stack = (...content) => el("div", { class: "stack" }, content);
+
+/** @param {Content[]} content */
+export const row = (...content) => el("div", { class: "row" }, content);
+
+/**
+ * @param {"halves" | "narrow-wide" | "tiles" | "nodes"} kind
+ * @param {Content[]} content
+ */
+export const grid = (kind, ...content) => el("div", { class: `grid ${kind}` }, content);
+
+/**
+ * @param {{title?: Content, actions?: Content}} head
+ * @param {Content[]} content
+ */
+export function card({ title, actions }, ...content) {
+  const header = title !== undefined && el("header", {}, el("h2", {}, title), row(actions));
+  return el("section", { class: "card" }, header, stack(content));
+}
+
+/**
+ * One prominent figure.
+ * @param {string} label
+ * @param {string} value
+ * @param {string} note
+ */
+export function tile(label, value, note) {
+  return el("div", { class: "card tile" },
+    muted(label), el("strong", {}, value), el("small", { class: "muted" }, note));
+}
+
+/**
+ * Text that a user chose, such as a client ID or a topic.
+ * @param {string | undefined} text
+ */
+export const mono = (text) => (text ? el("span", { class: "mono" }, text) : muted("–"));
+
+/** @param {Content} content */
+export const muted = (content) => el("span", { class: "muted" }, content);
+
+/** @param {string} text */
+export const empty = (text) => el("p", { class: "empty" }, text);
+
+/**
+ * @param {Tone} tone
+ * @param {string} text
+ */
+export const badge = (tone, text) => el("span", { class: `badge ${tone}` }, text);
+
+/** @param {boolean} isOnline */
+export const presence = (isOnline) =>
+  (isOnline ? badge("good", "online") : badge("plain", "offline"));
+
+/**
+ * @param {Tone} tone
+ * @param {Content[]} content
+ */
+export function notice(tone, ...content) {
+  return el("div", { class: `notice ${tone}`, role: tone === "bad" && "alert" }, content);
+}
+
+/** @param {unknown} error */
+export const errorNotice = (error) => notice("bad", errorText(error));
+
+/** @param {number[]} nodes */
+export function unreachableNotice(nodes) {
+  return nodes.length > 0
+    && notice("warn", `This is incomplete: no response from node ${nodes.join(", ")}.`);
+}
+
+/**
+ * A list of labelled values. Those that are undefined are left out.
+ * @param {Record<string, Content>} values
+ */
+export function facts(values) {
+  const known = Object.entries(values).filter(([, value]) => value !== undefined);
+  return el("dl", { class: "facts" },
+    known.map(([label, value]) => [el("dt", {}, label), el("dd", {}, value)]));
+}
+
+/**
+ * @param {number} fraction from 0 to 1
+ * @param {Tone} tone
+ */
+export function meter(fraction, tone) {
+  const bar = el("span");
+  bar.style.width = `${Math.min(fraction, 1) * 100}%`;
+  return el("span", { class: `meter ${tone}`, "aria-hidden": "true" }, bar);
+}
+
+/** @param {string} client */
+export function clientLink(client) {
+  return el("a", { href: pageURL("client", { tenant: tenant(), client }) }, mono(client));
+}

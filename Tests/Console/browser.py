@@ -1,0 +1,86 @@
+"""Drives the web console with headless Chromium, by the labels that a user sees."""
+
+import os
+import pathlib
+import shutil
+
+from harness import wait_until
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+
+# The open dialog if there is one, because the page behind it takes no input.
+SCOPE = "(document.querySelector('dialog[open]') ?? document.body)"
+
+
+class Browser:
+    """If the variable SCREENSHOTS names a folder, `screenshot` saves pictures there."""
+
+    def __init__(self):
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        # Chromium's sandbox does not start as root. The browser resolves no name, so it reaches only the test's nodes.
+        arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking",
+                     "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+        for argument in arguments + (["--no-sandbox"] if os.geteuid() == 0 else []):
+            options.add_argument(argument)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+        self.resize(1440, 900)
+
+    def close(self):
+        self.driver.quit()
+
+    def resize(self, width, height):
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
+            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
+
+    def run(self, script, *arguments):
+        return self.driver.execute_script(script, *arguments)
+
+    def text(self, selector="body"):
+        return self.run("return [...document.querySelectorAll(arguments[0])].map(e => e.innerText).join('\\n')", selector)
+
+    def expect(self, text, selector="body"):
+        try:
+            wait_until(lambda: text in self.text(selector), f"{selector} shows {text!r}", 30)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; the page shows:\n{self.text()[:3000]}") from None
+
+    def control(self, label):
+        """Waits for the link, button or tree branch with this label."""
+        script = f"""return [...{SCOPE}.querySelectorAll('a, button, summary')].find(e =>
+            [e.ariaLabel, e.textContent, e.title, e.firstChild?.textContent].includes(arguments[0]))"""
+        return wait_until(lambda: self.run(script, label), f"there is a control {label!r}", 30)
+
+    def click(self, label):
+        self.control(label).click()
+
+    def field(self, name):
+        script = f"return {SCOPE}.querySelector(`[name='${{arguments[0]}}']`)"
+        return wait_until(lambda: self.run(script, name), f"there is a field {name!r}", 30)
+
+    def fill(self, **values):
+        for name, value in values.items():
+            self.field(name).clear()
+            self.field(name).send_keys(value)
+
+    def press(self, *keys):
+        webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    @property
+    def focused(self):
+        return self.driver.switch_to.active_element.text
+
+    def count(self, selector):
+        return len(self.driver.find_elements(By.CSS_SELECTOR, selector))
+
+    def errors(self):
+        """Returns the script errors and policy violations since the last call. Refused requests are not errors."""
+        return [entry["message"] for entry in self.driver.get_log("browser")
+                if entry["level"] == "SEVERE" and entry["source"] != "network"]
+
+    def screenshot(self, name):
+        if folder := os.environ.get("SCREENSHOTS"):
+            pathlib.Path(folder).mkdir(parents=True, exist_ok=True)
+            self.driver.save_screenshot(f"{folder}/{name}.png")
