@@ -51,6 +51,9 @@ class ClusterConsoleTests(ConsoleTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
+        for node in cls.nodes:
+            node.options["node.name"] = f"mqtt-{node.name}"
+        cls.cluster.restart()
         cls.addClassCleanup(Traffic(cls.nodes).close)
         with cls.nodes[1].connect(MARKUP_ID, clean=False) as offline:
             offline.subscribe(MARKUP_TOPIC)
@@ -102,7 +105,7 @@ class ClusterConsoleTests(ConsoleTest):
     def test_nodes_page_shows_ranges_and_controls_the_balancer(self):
         self.assertEqual(self.node.api("POST", "/cluster/presplit", {"store": "inbox", "count": 4}).status, 200)
         browser = self.open("Nodes and ranges")
-        browser.expect("Node 3")
+        browser.expect("Led by mqtt-")
         wait_until(lambda: browser.count(".range") == len(self.node.api("GET", "/cluster/ranges").json["ranges"]))
         browser.screenshot("cluster")
         for label, is_paused in [("Pause", True), ("Resume", False)]:

@@ -29,7 +29,7 @@ export function live(signal, load, render) {
       const data = await load();
       fill(errors);
       const text = JSON.stringify(data);
-      if (signal.aborted || text === shown || hasSelection(view)) return;
+      if (signal.aborted || text === shown || isInUse(view)) return;
       shown = text;
       fill(view, render(data));
     } catch (error) {
@@ -50,10 +50,11 @@ export function live(signal, load, render) {
 }
 
 /**
- * A refresh would discard the text that the user is about to copy.
+ * A refresh would lose a click that has begun, or the text that the user is about to copy.
  * @param {Element} view
  */
-function hasSelection(view) {
+function isInUse(view) {
+  if (view.matches(":active")) return true;
   const selection = getSelection();
   return selection !== null && !selection.isCollapsed && view.contains(selection.anchorNode);
 }

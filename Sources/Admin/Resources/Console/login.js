@@ -11,7 +11,7 @@ export function brand() {
 }
 
 /**
- * @param {(caller: Caller) => void} signedIn
+ * @param {(caller: Caller) => Promise<void>} signedIn
  * @param {string} [reason] why the user has to sign in
  */
 export function loginPage(signedIn, reason) {
@@ -19,7 +19,7 @@ export function loginPage(signedIn, reason) {
   async function signIn({ key }) {
     setKey(key.trim());
     try {
-      signedIn(await get("/whoami"));
+      await signedIn(await get("/whoami"));
     } catch (error) {
       setKey("");
       const isMalformed = !(error instanceof APIError);

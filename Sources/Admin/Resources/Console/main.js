@@ -1,18 +1,22 @@
 // Starts the console, and switches between the sign-in page and the other pages.
 
-import { setCaller } from "./access.js";
+import { seesCluster, setCaller } from "./access.js";
 import { APIError, get, setKey } from "./api.js";
 import { closeDialogs } from "./dialog.js";
 import { fill } from "./dom.js";
 import { errorText } from "./format.js";
 import { loginPage } from "./login.js";
+import { loadNodes } from "./nodes.js";
 import { showShell } from "./shell.js";
 import { applyTheme } from "./theme.js";
 
 const root = /** @type {HTMLElement} */ (document.getElementById("app"));
 
 /** @param {Caller} caller */
-function signIn(caller) {
+async function signIn(caller) {
+  setCaller(caller);
+  // Without the names of the nodes, the pages show their IDs.
+  if (seesCluster()) await loadNodes().catch(() => undefined);
   const session = new AbortController();
   /** @param {string} [reason] */
   function signOut(reason) {
@@ -23,7 +27,6 @@ function signIn(caller) {
   }
   window.addEventListener(
     "keyrefused", () => signOut("Your API key is no longer valid."), { signal: session.signal });
-  setCaller(caller);
   showShell(root, caller, session.signal, () => signOut());
 }
 

@@ -14,7 +14,8 @@ const previewCharactersMax = 300;
  */
 export function payloadPreview({ payload, payloadBase64 }) {
   const text = payload ?? payloadBase64 ?? "";
-  const start = text.length > previewCharactersMax ? `${text.slice(0, previewCharactersMax)}…` : text;
+  const start = text.slice(0, previewCharactersMax)
+    + (text.length > previewCharactersMax ? "…" : "");
   return [payloadBase64 !== undefined && [badge("plain", "base64"), " "], mono(start)];
 }
 

@@ -42,8 +42,8 @@ function sampleBetween(before, after) {
   if (pairs.length === 0) return sample;
 
   /** @param {(metrics: Metrics) => number | undefined} read */
-  const increase = (read) =>
-    pairs.reduce((sum, { then, now }) => sum + Math.max((read(now) ?? 0) - (read(then) ?? 0), 0), 0);
+  const increase = (read) => pairs.reduce(
+    (sum, { then, now }) => sum + Math.max((read(now) ?? 0) - (read(then) ?? 0), 0), 0);
   /** @param {"values" | "drops"} part */
   const rates = (part) => Object.fromEntries(Object.keys(after.total[part]).map((name) =>
     [name, (1000 * increase((metrics) => metrics[part][name])) / elapsed]));

@@ -1,5 +1,6 @@
 // How nodes are named and coloured on every page.
 
+import { get } from "./api.js";
 import { el } from "./dom.js";
 import { plural } from "./format.js";
 import { badge, notice } from "./widgets.js";
@@ -13,11 +14,37 @@ export const seriesClass = (index) => `series-${index % colourCount}`;
 /** @param {number} index */
 export const dot = (index) => el("span", { class: `dot ${seriesClass(index)}` });
 
+/** @type {ClusterNode[]} */
+let knownNodes = [];
+
+/** Lists the nodes, and remembers them for `nodeName`. */
+export async function loadNodes() {
+  /** @type {NodeList} */
+  const list = await get("/cluster/nodes");
+  list.nodes.sort((left, right) =>
+    left.name.localeCompare(right.name, "en", { numeric: true }) || left.id - right.id);
+  knownNodes = list.nodes;
+  return list;
+}
+
 /**
- * Includes the ID, because nodes on one host may have the same name.
- * @param {ClusterNode} node
+ * The node's name, with the start of its ID if other nodes have the same name. A key that is
+ * limited to a tenant cannot list the nodes, so it sees IDs.
+ * @param {number | undefined} id
  */
-export const nodeName = ({ id, name }) => (name ? `Node ${id} · ${name}` : `Node ${id}`);
+export function nodeName(id) {
+  if (id === undefined) return "–";
+  const name = knownNodes.find((node) => node.id === id)?.name;
+  if (!name) return String(id);
+  const isShared = knownNodes.some((node) => node.name === name && node.id !== id);
+  return isShared ? `${name} (${String(id).slice(0, 4)}…)` : name;
+}
+
+/** @param {number[]} ids */
+export function unreachableNotice(ids) {
+  return ids.length > 0
+    && notice("warn", `This is incomplete: no response from ${ids.map(nodeName).join(", ")}.`);
+}
 
 /** @param {ClusterNode} node */
 export function nodeState(node) {
@@ -30,10 +57,12 @@ export function nodeState(node) {
 /** @param {NodeList} list */
 export function clusterHealth({ nodes, toleratedFailures }) {
   const missing = nodes.filter((node) => !node.isReachable).length;
-  const margin = toleratedFailures === 0
-    ? "The cluster cannot tolerate a further failure."
-    : `The cluster tolerates the failure of ${plural(toleratedFailures, "node")}.`;
-  if (missing > 0) return notice("bad", `${missing} of ${nodes.length} nodes unreachable. ${margin}`);
+  let margin = `The cluster tolerates the failure of ${plural(toleratedFailures, "node")}.`;
+  if (toleratedFailures === 0) margin = "A further failure would make data unavailable.";
+  if (2 * missing >= nodes.length) margin = "This node has no majority.";
+  if (missing > 0) {
+    return notice("bad", `${missing} of ${nodes.length} nodes cannot be reached. ${margin}`);
+  }
   if (nodes.length === 1) return notice("info", "This is a single node. Its data has no replica.");
   return notice(toleratedFailures > 0 ? "good" : "warn",
     `All ${nodes.length} nodes are reachable. ${margin}`);

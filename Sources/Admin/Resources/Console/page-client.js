@@ -8,6 +8,7 @@ import { button, checkbox } from "./forms.js";
 import { live } from "./live.js";
 import { go, pageURL } from "./location.js";
 import { queueTable } from "./message.js";
+import { nodeName } from "./nodes.js";
 import { askForBan } from "./page-bans.js";
 import { table } from "./table.js";
 import { confirmChange } from "./toast.js";
@@ -65,7 +66,8 @@ function sessionCard(session) {
 function connectionCard(connection) {
   return card({ title: "Connection" }, !connection ? empty("The client is offline.") : facts({
     Address: mono(connection.peer),
-    "Connected to": `node ${connection.node}, listener ${connection.listener}`,
+    Node: nodeName(connection.node),
+    Listener: connection.listener,
     Since: dateTime(connection.connectedAt),
     Protocol: `MQTT ${connection.protocolVersion}${connection.webSocket ? " over WebSocket" : ""}`,
     "Keep-alive": connection.keepAlive > 0 ? `${connection.keepAlive} s` : "off",

@@ -4,6 +4,7 @@ import { fill } from "./dom.js";
 import { bytes, count } from "./format.js";
 import { form, input, select, submitButton } from "./forms.js";
 import { rememberLocation } from "./location.js";
+import { nodeName } from "./nodes.js";
 import { pagedTable } from "./table.js";
 import { card, clientLink, mono, presence, stack } from "./widgets.js";
 
@@ -13,7 +14,7 @@ export const sessionColumns = [
   ["Status", (session) => presence(session.online)],
   ["User", (session) => mono(session.user)],
   ["Session", (session) => (session.stored ? "persistent" : "clean")],
-  ["Node", (session) => session.node ?? "–", "number"],
+  ["Node", (session) => nodeName(session.node), "nowrap"],
   ["Subscriptions", (session) => count(session.subscriptionCount), "number"],
   ["Queued", (session) => count(session.queuedMessages), "number"],
   ["Queue size", (session) => bytes(session.queuedBytes), "number"],

@@ -6,7 +6,7 @@ import { el } from "./dom.js";
 import { bytes, compact, count, dateTime, plural, words } from "./format.js";
 import { button } from "./forms.js";
 import { live } from "./live.js";
-import { clusterHealth, dot, nodeName, nodeState, seriesClass } from "./nodes.js";
+import { clusterHealth, dot, loadNodes, nodeName, nodeState, seriesClass } from "./nodes.js";
 import { table } from "./table.js";
 import { confirmChange } from "./toast.js";
 import { badge, card, facts, grid, meter, mono, muted, row } from "./widgets.js";
@@ -19,8 +19,7 @@ const stores = {
 /** @param {PageContext} context */
 export function clusterPage({ signal }) {
   /** @type {() => Promise<[NodeList, {ranges: KeyRange[]}, Balancer]>} */
-  const load = () =>
-    Promise.all([get("/cluster/nodes"), get("/cluster/ranges"), get("/cluster/balancer")]);
+  const load = () => Promise.all([loadNodes(), get("/cluster/ranges"), get("/cluster/balancer")]);
   return live(signal, load, ([list, { ranges }, balancer]) => [
     clusterHealth(list),
     grid("nodes", list.nodes.map((node, index) => nodeCard(node, index, balancer.loops))),
@@ -37,8 +36,10 @@ export function clusterPage({ signal }) {
 function nodeCard(node, index, allLoops) {
   const loops = allLoops.filter((loop) => loop.node === node.id);
   const busiest = Math.max(...loops.map((loop) => loop.utilizationPercent));
-  return card({ title: [dot(index), nodeName(node)], actions: [nodeState(node), drainButton(node)] },
+  const actions = [nodeState(node), drainButton(node)];
+  return card({ title: [dot(index), nodeName(node.id)], actions },
     facts({
+      ID: mono(String(node.id)),
       Address: mono(node.address),
       Version: node.version || undefined,
       Clients: count(node.clients),
@@ -50,18 +51,19 @@ function nodeCard(node, index, allLoops) {
 
 /** @param {ClusterNode} node */
 function drainButton(node) {
+  const name = nodeName(node.id);
   const action = node.isDrained ? "Undrain" : "Drain";
   const effect = node.isDrained
     ? "The node will accept clients and lead ranges again."
-    : "The node will disconnect its clients, refuse new ones, and give up the ranges that it leads.";
+    : "The node will disconnect its clients, refuse new ones, and stop leading ranges.";
   const ask = () => openDialog(
-    { title: `${action} node ${node.id}?`, action, isDestructive: !node.isDrained },
+    { title: `${action} ${name}?`, action, isDestructive: !node.isDrained },
     el("p", {}, effect),
     async () => {
       await request(node.isDrained ? "DELETE" : "POST", `/cluster/nodes/${node.id}/drain`);
-      confirmChange(`Node ${node.id} is ${node.isDrained ? "no longer" : "being"} drained.`);
+      confirmChange(`Node ${name} is ${node.isDrained ? "no longer" : "being"} drained.`);
     });
-  return button(action, ask, { role: "operator", subject: `node ${node.id}` });
+  return button(action, ask, { role: "operator", subject: name });
 }
 
 /**
@@ -72,13 +74,19 @@ function rangeMap(ranges, nodes) {
   const highestLoad = Math.max(1, ...ranges.map((range) => range.load ?? 0));
 
   /** @param {KeyRange} range */
+  function voters(range) {
+    const label = `Voters: ${range.voters.map(nodeName).join(", ")}`;
+    return el("span", { role: "img", title: label, "aria-label": label },
+      nodes.map((node, index) => range.voters.includes(node.id) && dot(index)));
+  }
+
+  /** @param {KeyRange} range */
   function rangeTile(range) {
     const leader = nodes.findIndex((node) => node.id === range.leader);
     const isServing = leader >= 0 && range.hasMajority;
     const tile = el("div", { class: `range ${isServing ? seriesClass(leader) : "bad"}` },
-      el("strong", {}, range.id),
-      el("div", {}, isServing ? `Leader ${range.leader}` : "No leader",
-        ` · voters ${range.voters.join(", ")}`),
+      el("header", {}, el("strong", {}, range.id), voters(range)),
+      el("div", {}, isServing ? `Led by ${nodeName(range.leader)}` : "No leader"),
       el("div", {}, `${compact(range.load)} ops/s · ${bytes(range.bytes)}`),
       range.livingVoters < range.voters.length && badge(
         range.hasMajority ? "warn" : "bad", `${range.livingVoters} of ${range.voters.length} up`));
@@ -86,7 +94,7 @@ function rangeMap(ranges, nodes) {
     return tile;
   }
 
-  const legend = muted("Colour shows the leader. A stronger shade means more load.");
+  const legend = muted("The colour is the leader's, the shade shows load, and dots are voters.");
   return card({ title: "Ranges", actions: legend }, Object.entries(stores).map(([store, title]) => {
     const own = ranges.filter((range) => range.store === store);
     return el("div", {},
@@ -100,9 +108,9 @@ const decisionColumns = [
   ["Time", (decision) => dateTime(decision.decidedAt), "nowrap"],
   ["Action", (decision) => words(decision.action)],
   ["Range", (decision) => mono(decision.range)],
-  ["From", (decision) => `node ${decision.node}, loop ${decision.loop}`, "nowrap"],
+  ["From", (decision) => `${nodeName(decision.node)}, loop ${decision.loop}`, "nowrap"],
   ["To", ({ targetNode, targetLoop }) => [
-    targetNode !== undefined && `node ${targetNode}`,
+    targetNode !== undefined && nodeName(targetNode),
     targetLoop !== undefined && `loop ${targetLoop}`,
   ].filter(Boolean).join(", ") || "–", "nowrap"],
   ["Reason", (decision) => words(decision.reason)],

@@ -1,12 +1,11 @@
 // The cluster's health, main figures and live charts.
 
-import { get } from "./api.js";
 import { bytes, compact, count, duration, plural, words } from "./format.js";
 import { live } from "./live.js";
 import { collect, collectedSamples } from "./metrics-history.js";
-import { clusterHealth } from "./nodes.js";
+import { clusterHealth, loadNodes, unreachableNotice } from "./nodes.js";
 import { TimeChart } from "./time-chart.js";
-import { grid, tile, unreachableNotice } from "./widgets.js";
+import { grid, tile } from "./widgets.js";
 
 const dropReasonsMax = 3;
 
@@ -76,7 +75,7 @@ export function overviewPage({ signal }) {
   window.addEventListener("themechange", draw, { signal });
 
   /** @type {() => Promise<[NodeList, ClusterMetrics]>} */
-  const load = () => Promise.all([get("/cluster/nodes"), collect()]);
+  const load = () => Promise.all([loadNodes(), collect()]);
   return [
     live(signal, load, ([nodes, metrics]) => {
       draw();

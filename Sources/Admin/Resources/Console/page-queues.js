@@ -64,7 +64,7 @@ function slowConsumers(tenant) {
 export function groupPage({ query: { group = "" }, tenant, reload }) {
   return [
     card({ title: ["Members of ", mono(group)], actions: button("Refresh", reload) },
-      pagedTable("/sessions", { tenant, filter: group }, sessionColumns, "The group has no member.")),
+      pagedTable("/sessions", { tenant, filter: group }, sessionColumns, "No member found.")),
     card({ title: "Backlog" }, queueTable(`/groups/${segment(group)}/queue`, tenant)),
   ];
 }

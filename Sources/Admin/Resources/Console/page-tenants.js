@@ -62,9 +62,7 @@ export function tenantPage({ tenant }) {
           { ...mayChange, subject: name }),
       ], "number"],
     ];
-    const names = Object.keys(effectiveSettings)
-      .sort((left, right) => Number(right in settings) - Number(left in settings));
-    fill(view, table(columns, names, "The tenant has no settings."));
+    fill(view, table(columns, Object.keys(effectiveSettings), "The tenant has no settings."));
   }
 
   show().catch((error) => fill(view, errorNotice(error)));

@@ -5,19 +5,23 @@ import { el } from "./dom.js";
 import { preciseTime } from "./format.js";
 import { checkbox, form, input, select, submitButton } from "./forms.js";
 import { payloadPreview } from "./message.js";
+import { nodeName } from "./nodes.js";
 import { TraceView } from "./trace-view.js";
 import { badge, card, clientLink, mono } from "./widgets.js";
 
 /** @type {Record<TraceRecord["direction"], [Tone, string]>} */
-const directions = { in: ["info", "from client"], out: ["good", "to client"], event: ["warn", "event"] };
+const directions = {
+  in: ["info", "from client"], out: ["good", "to client"], event: ["warn", "event"],
+};
 
 /** @type {Column<TraceRecord>[]} */
 const columns = [
   ["Time", (record) => preciseTime(record.time), "nowrap"],
-  ["Node", (record) => record.node, "number"],
+  ["Node", (record) => nodeName(record.node), "nowrap"],
   ["Direction", (record) => badge(...directions[record.direction])],
   ["Packet", (record) => record.type, "nowrap"],
-  ["Client ID", ({ clientID, peer }) => el("span", { title: peer }, clientID && clientLink(clientID))],
+  ["Client ID", ({ clientID, peer }) =>
+    el("span", { title: peer }, clientID && clientLink(clientID))],
   ["Topic", (record) => mono(record.topic)],
   ["Details", (record) => mono(record.detail)],
   ["Payload", payloadPreview],

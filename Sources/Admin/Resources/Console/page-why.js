@@ -5,10 +5,9 @@ import { el, fill } from "./dom.js";
 import { count, dateTime, words } from "./format.js";
 import { form, input, submitButton } from "./forms.js";
 import { rememberLocation } from "./location.js";
+import { nodeName, unreachableNotice } from "./nodes.js";
 import { table } from "./table.js";
-import {
-  badge, card, empty, errorNotice, mono, notice, stack, unreachableNotice,
-} from "./widgets.js";
+import { badge, card, empty, errorNotice, mono, notice, stack } from "./widgets.js";
 
 /** @type {Record<Explanation["verdict"], [Tone, string]>} */
 const verdicts = {
@@ -32,7 +31,7 @@ const dropColumns = [
   ["Reason", (drop) => badge("bad", words(drop.reason))],
   ["Messages", (drop) => count(drop.count), "number"],
   ["Topic", (drop) => mono(drop.topic)],
-  ["Node", (drop) => drop.node, "number"],
+  ["Node", (drop) => nodeName(drop.node), "nowrap"],
   ["What happened", (drop) => drop.text],
 ];
 

@@ -43,7 +43,8 @@ export function showShell(root, caller, signal, signOut) {
     document.title = `${page.title} · Apus`;
     fill(menu, menuEntries(page));
     const reload = () => go(page.name, currentLocation().query);
-    fill(main, heading(page), body(page, { query, tenant: tenant(), signal: visit.signal, reload }));
+    const context = { query, tenant: tenant(), signal: visit.signal, reload };
+    fill(main, heading(page), body(page, context));
   }
 
   open();

@@ -98,7 +98,9 @@ function chartOptions({ format, leastMaximum }, min, max) {
     maintainAspectRatio: false,
     spanGaps: gapMilliseconds,
     interaction: { mode: "index", intersect: false },
-    elements: { point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: "monotone" } },
+    elements: {
+      point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: "monotone" },
+    },
     plugins: { legend: { display: false }, tooltip: { callbacks } },
     scales: {
       x: {

@@ -55,17 +55,26 @@ export function topicTree(topics, choose) {
   function list(items, depth) {
     /** @type {Map<string, RetainedTopic[]>} */
     const branches = new Map();
+    /** @type {RetainedTopic[]} */
     const leaves = [];
     for (const item of items) {
-      const rest = item.topic.split("/").slice(depth);
-      if (rest.length === 1 || depth === levelsMax) leaves.push(leaf(rest.join("/"), item));
-      else if (branches.has(rest[0])) branches.get(rest[0])?.push(item);
-      else branches.set(rest[0], [item]);
+      const levels = item.topic.split("/", depth + 2);
+      const level = levels[depth];
+      if (levels.length === depth + 1 || depth === levelsMax) leaves.push(item);
+      else if (branches.has(level)) branches.get(level)?.push(item);
+      else branches.set(level, [item]);
     }
-    return el("ul", {}, [...branches].map(([level, below]) => branch(level, below, depth)), leaves);
+    // A branch with one topic is shown as a leaf with the rest of that topic.
+    const forks = [...branches].filter(([, below]) => below.length > 1);
+    const singles = [...branches.values()].filter((below) => below.length === 1).flat();
+    return el("ul", {},
+      forks.map(([level, below]) => branch(level, below, depth)),
+      [...singles, ...leaves].map((item) =>
+        leaf(item.topic.split("/").slice(depth).join("/"), item)));
   }
 
-  tree.append(list(topics, 0));
+  const order = new Intl.Collator("en", { numeric: true });
+  tree.append(list([...topics].sort((left, right) => order.compare(left.topic, right.topic)), 0));
   return tree;
 }
 

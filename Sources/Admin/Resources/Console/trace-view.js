@@ -5,8 +5,9 @@ import { el, fill } from "./dom.js";
 import { count, plural } from "./format.js";
 import { button } from "./forms.js";
 import { pause } from "./live.js";
+import { unreachableNotice } from "./nodes.js";
 import { tableFrame, tableRow } from "./table.js";
-import { badge, errorNotice, muted, row, stack, unreachableNotice } from "./widgets.js";
+import { badge, errorNotice, muted, row, stack } from "./widgets.js";
 
 const pollMilliseconds = 500;
 const rowsMax = 500;

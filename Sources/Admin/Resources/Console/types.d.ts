@@ -55,7 +55,7 @@ interface ClusterMetrics {
 }
 
 interface ClusterNode {
-  id: number; name?: string; address: string; version: string; state: "up" | "down" | "leaving";
+  id: number; name: string; address: string; version: string; state: "up" | "down" | "leaving";
   isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
 }
 interface NodeList { nodes: ClusterNode[]; toleratedFailures: number }

@@ -70,12 +70,6 @@ export function notice(tone, ...content) {
 /** @param {unknown} error */
 export const errorNotice = (error) => notice("bad", errorText(error));
 
-/** @param {number[]} nodes */
-export function unreachableNotice(nodes) {
-  return nodes.length > 0
-    && notice("warn", `This is incomplete: no response from node ${nodes.join(", ")}.`);
-}
-
 /**
  * A list of labelled values. Those that are undefined are left out.
  * @param {Record<string, Content>} values
