@@ -39,7 +39,8 @@ class Browser:
         return self.driver.execute_script(script, *arguments)
 
     def text(self, selector="body"):
-        return self.run("return [...document.querySelectorAll(arguments[0])].map(e => e.innerText).join('\\n')", selector)
+        script = "return [...document.querySelectorAll(arguments[0])].map(e => e.innerText)"
+        return "\n".join(self.run(script, selector))
 
     def expect(self, text, selector="body"):
         try:

@@ -108,9 +108,9 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("Led by mqtt-")
         wait_until(lambda: browser.count(".range") == len(self.node.api("GET", "/cluster/ranges").json["ranges"]))
         browser.screenshot("cluster")
+        # The page redraws itself, so find the button and click it in one step.
+        script = "const button = document.querySelector(arguments[0]); button?.click(); return Boolean(button)"
         for label, is_paused in [("Pause", True), ("Resume", False)]:
-            # The page redraws itself, so find the button and click it in one step.
-            script = "const button = document.querySelector(arguments[0]); button?.click(); return Boolean(button)"
             wait_until(lambda label=label: browser.run(script, f"[aria-label='{label} the balancer']"))
             wait_until(lambda wanted=is_paused: self.node.api("GET", "/cluster/balancer").json["isPaused"] == wanted)
 

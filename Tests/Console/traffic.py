@@ -16,7 +16,8 @@ class Traffic:
     def __init__(self, nodes):
         self._sensors = [nodes[n % len(nodes)].connect(f"sensor-{n:03}") for n in range(SENSORS)]
         self._readers = [nodes[n].connect(name, clean=False) for n, name in enumerate(["dashboard", "etl-1", "etl-2"])]
-        for reader, topic_filter in zip(self._readers, ["plant/+/+/temperature"] + 2 * ["$share/etl/plant/#"]):
+        filters = ["plant/+/+/temperature", "$share/etl/plant/#", "$share/etl/plant/#"]
+        for reader, topic_filter in zip(self._readers, filters, strict=True):
             assert reader.subscribe(topic_filter) == 1
         for number, sensor in enumerate(self._sensors):
             sensor.publish(self._topic(number, "status"), json.dumps({"state": "running"}), retain=True)

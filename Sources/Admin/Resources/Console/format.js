@@ -1,7 +1,7 @@
 // Turns numbers, sizes and times into text.
 
 const whole = new Intl.NumberFormat("en");
-const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 const missing = "–";
 
 /** @param {number | undefined} value */

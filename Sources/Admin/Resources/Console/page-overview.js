@@ -53,7 +53,7 @@ const charts = [
   },
   { title: "Drops per second", format: compact, leastMaximum: 4, series: dropSeries },
   {
-    title: "Network traffic per second", format: bytes, leastMaximum: 1000,
+    title: "Client bytes per second", format: compact, leastMaximum: 1000,
     series: () => [
       ["in", ({ rates }) => rates?.bytes_received_total],
       ["out", ({ rates }) => rates?.bytes_sent_total],

@@ -30,8 +30,9 @@ export class TimeChart {
     const canvas = el("canvas", { role: "img", "aria-label": `Chart: ${definition.title}` });
     this.element = card({ title: definition.title, actions: this.legend },
       el("div", { class: "chart" }, canvas));
+    const options = chartOptions(definition, Date.now() - shortestWindowMilliseconds, Date.now());
     /** @private */
-    this.chart = new Chart(canvas, { type: "line", data: { datasets: [] } });
+    this.chart = new Chart(canvas, { type: "line", data: { datasets: [] }, options });
     signal.addEventListener("abort", () => this.chart.destroy());
   }
 
