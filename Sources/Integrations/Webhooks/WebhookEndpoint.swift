@@ -82,7 +82,7 @@ final class WebhookEndpoint: Sendable {
             defer { state.isRunning = true }
             return !state.isRunning
         }
-        if starts { Task { await run() } }
+        if starts { BackgroundTasks.start { [self] in await run() } }
     }
 
     private func settle(
