@@ -14,7 +14,8 @@ struct CombinedAuthoriser: Authoriser {
         let own = custom.permissions(for: client)
         if case .everything = rules { return own }
         if case .everything = own { return rules }
-        return .ask
+        guard case .compiled(let compiled) = rules else { return .ask }
+        return .compiled(CompiledPermissions(deferring: compiled))
     }
 
     func judge(

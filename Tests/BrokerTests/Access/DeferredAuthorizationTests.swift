@@ -282,5 +282,13 @@ struct DeferredAuthorizationTests {
         access.settle([reader, publisher]) { publisher.sending.isEmpty && !reader.received.isEmpty }
         #expect(reader.received.map(\.payload) == ["a"])
         #expect(access.drops(.noSubPermission) == 2)
+        // The check outlasts a change of the authorizer's epoch.
+        authoriser.change { action in
+            if case .receive("b", _) = action { .now(Script.no) } else { .now(Script.free) }
+        }
+        access.pass([reader, publisher])
+        for topic in ["b", "c"] { publisher.publish(topic, topic, qos: .atLeastOnce) }
+        access.settle([reader, publisher]) { reader.received.count >= 2 }
+        #expect(reader.received.map(\.payload) == ["a", "c"])
     }
 }

@@ -56,6 +56,67 @@ struct RuleChangeTests {
         #expect(clients.count(where: \.isConnected) == clients.count / 2)
     }
 
+    @Test("the scan reaches every session although the rules change in every turn")
+    func steadyChanges() throws {
+        let authoriser = FileAuthoriser(try RigStage.table(Self.open))
+        let access = try RigStage(authoriser, workers: 1)
+        let clients = (0..<WorkerLimits.reauthorizedPerTurn + 88).map { number in
+            let client = RigClient(access.rig, "client-\(number)")
+            access.connect(client, user: "user\(number)")
+            return client
+        }
+        access.settle(clients) { clients.allSatisfy(\.isConnected) }
+        let (first, last) = (clients[0], clients[clients.count - 1])
+        let rules = "deny connect user=user\(clients.count - 1)\n" + Self.open
+        for _ in 0..<10 {
+            authoriser.reload(try RigStage.table(rules))
+            access.pass(clients, turns: 1)
+        }
+        #expect(last.link == nil)
+        // The running scan may have passed the first session already.
+        authoriser.reload(try RigStage.table("deny connect user=user0\n" + Self.open))
+        access.settle(clients) { first.link == nil }
+        #expect(clients.count(where: \.isConnected) == clients.count - 2)
+    }
+
+    /// Allows every action that it is asked about, and leaves deliveries to the rules.
+    private struct Deferring: Authoriser {
+        let rules: FileAuthoriser
+
+        var epoch: UInt64 { rules.epoch }
+
+        func permissions(for client: ClientIdentity) -> Permissions {
+            guard case .compiled(let compiled) = rules.permissions(for: client) else { return .ask }
+            return .compiled(CompiledPermissions(deferring: compiled))
+        }
+
+        func judge(
+            _ action: AccessAction, of client: ClientIdentity,
+            _ completion: @escaping AccessCompletion
+        ) -> AccessVerdict? { .allowed(needsDeliveryCheck: false) }
+    }
+
+    @Test(
+        "rules beside a custom authorizer cover existing subscriptions", arguments: [false, true])
+    func besideCustomAuthorizer(resumes: Bool) throws {
+        let rules = FileAuthoriser(try RigStage.table(Self.open))
+        let access = try RigStage(Deferring(rules: rules), seed: 9)
+        let publisher = access.client("publisher")
+        let reader = access.client("reader", to: 1, user: "held", expiry: 60)
+        #expect(access.subscribe(reader, "+/x") == [.grantedQoS2])
+        rules.reload(try RigStage.table(Self.closed))
+        if resumes {
+            reader.leave()
+            access.settle([reader]) { reader.link == nil }
+            access.connect(reader, to: 2, user: "held", expiry: 60, cleanStart: false)
+            access.settle([reader]) { reader.isConnected }
+        }
+        for topic in ["closed/x", "open/x"] { publisher.publish(topic, topic, qos: .atLeastOnce) }
+        access.settle([publisher, reader]) { !reader.received.isEmpty }
+        access.pass([publisher, reader])
+        #expect(reader.received.map(\.topic) == ["open/x"])
+    }
+
     @Test(
         "group messages for a member that may no longer connect go to another member",
         arguments: 0..<8, [0, 60] as [UInt32])

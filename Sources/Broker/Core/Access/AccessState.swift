@@ -12,6 +12,11 @@ final class AccessState {
     /// The name that `%u` stands for.
     let user: [UInt8]
     let safe: UInt8
+    /// Without `permissions`: rules that must allow each delivery. They cover the subscriptions
+    /// that the authorizer has granted under older rules or to an earlier connection.
+    var deliveryRules: CompiledPermissions?
+    /// Without `permissions`: whether the authorizer has asked to be queried for each delivery.
+    var asksDeliveries = false
 
     init(
         _ permissions: CompiledPermissions?, isAsked: Bool, identity: ClientIdentity,

@@ -13,9 +13,13 @@ struct AuthorizationTracker {
     private var lastNumber: UInt64 = 0
     /// The version of the rules that the scan applies, or has applied.
     private var rulesEpoch: UInt64
-    /// True while sessions from `nextCell` on still have the permissions of older rules.
+    /// True while the scan has cells left: `nextCell..<passEnd`, and after those `0..<wrapEnd`.
     private(set) var isReauthorizing = false
     private var nextCell = 0
+    private var passEnd = Int.max
+    private var wrapEnd = 0
+    /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
+    private var refreshed: Set<Int32> = []
     var expiries = LoginExpiryTimers()
 
     init(rulesEpoch: UInt64) { self.rulesEpoch = rulesEpoch }
@@ -68,21 +72,31 @@ struct AuthorizationTracker {
 
     // MARK: Changed rules
 
-    /// Restarts the scan if the rules have changed.
+    /// Marks every session as stale if the rules have changed. A running scan continues where it
+    /// is and then wraps around, so that frequent changes cannot keep it from reaching a session.
     @inline(__always)
     mutating func observe(rulesEpoch epoch: UInt64) {
         guard epoch != rulesEpoch else { return }
         rulesEpoch = epoch
-        nextCell = 0
+        if !isReauthorizing { nextCell = 0 }
+        (passEnd, wrapEnd) = (.max, nextCell)
+        refreshed = []
         isReauthorizing = true
     }
 
-    /// Whether the scan has yet to reach a session.
-    func isStale(_ index: Int32) -> Bool { isReauthorizing && Int(index) >= nextCell }
+    /// Whether a session may still have the permissions of older rules.
+    func isStale(_ index: Int32) -> Bool {
+        let cell = Int(index)
+        return isReauthorizing && (cell >= nextCell && cell < passEnd || cell < wrapEnd)
+            && !refreshed.contains(index)
+    }
 
-    /// Returns the index of the next session to check again, or nil at the end of the table.
+    /// Records that a session has loaded the current rules before the scan has reached it.
+    mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
+
+    /// Returns the index of the next session to check again, or nil at the end of the scan.
     mutating func nextSession(in sessions: borrowing LocalSessionTable) -> Int32? {
-        while nextCell < sessions.cellCount {
+        while hasCellsLeft(cellCount: sessions.cellCount) {
             nextCell += 1
             if sessions.session(at: nextCell - 1) != nil { return Int32(nextCell - 1) }
         }
@@ -90,5 +104,14 @@ struct AuthorizationTracker {
     }
 
     /// Ends this turn's part of the scan.
-    mutating func pauseScan(cellCount: Int) { isReauthorizing = nextCell < cellCount }
+    mutating func pauseScan(cellCount: Int) {
+        isReauthorizing = hasCellsLeft(cellCount: cellCount)
+        if !isReauthorizing { refreshed = [] }
+    }
+
+    /// Whether `nextCell` must be visited. Wraps around at the end of the table.
+    private mutating func hasCellsLeft(cellCount: Int) -> Bool {
+        if nextCell >= cellCount, wrapEnd > 0 { (nextCell, passEnd, wrapEnd) = (0, wrapEnd, 0) }
+        return nextCell < min(passEnd, cellCount)
+    }
 }

@@ -49,7 +49,9 @@ extension Worker {
         for (position, verdict) in zip(open, verdicts) {
             switch settled(verdict, session) {
             case .allowed(let needsDeliveryCheck):
-                if needsDeliveryCheck { session.pointee.flags.insert(.checksDelivery) }
+                guard needsDeliveryCheck else { continue }
+                session.pointee.flags.insert(.checksDelivery)
+                session.pointee.access?.asksDeliveries = true
             case .denied: task.entries[position].code = .notAuthorized
             case .failed: task.entries[position].code = .implementationSpecificError
             }
@@ -157,7 +159,9 @@ extension Worker {
         _ topic: String, _ qos: QoS, _ access: AccessState,
         _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
-        isAllowedNow(.receive(topic: topic, qos: qos.rawValue), access, session)
+        let action = AccessAction.receive(topic: topic, qos: qos.rawValue)
+        if case .denied? = access.deliveryRules?.judge(action, of: access.identity) { return false }
+        return !access.asksDeliveries || isAllowedNow(action, access, session)
     }
 
     func authorizeWillNow(

@@ -22,14 +22,26 @@ extension Worker {
             // Keep the identity only if it cannot be reconstructed from the session alone.
             session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
             return true
+        case .compiled(let permissions) where permissions.defersToAuthoriser:
+            session.pointee.access = askingState(permissions, identity, session)
+            return permissions.allowsConnect
         case .compiled(let permissions):
             session.pointee.access = state(
                 permissions, permissions.needsCallback, identity, session)
             return permissions.allowsConnect
         case .ask:
-            session.pointee.access = state(nil, true, identity, session)
+            session.pointee.access = askingState(nil, identity, session)
             return true
         }
+    }
+
+    private func askingState(
+        _ rules: CompiledPermissions?, _ identity: ClientIdentity,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> AccessState {
+        let access = state(nil, true, identity, session)
+        access.deliveryRules = rules?.allowsEveryReceive == false ? rules : nil
+        return access
     }
 
     private func state(
@@ -46,8 +58,11 @@ extension Worker {
                     format: format)
             }
         }
-        return AccessState(
+        let access = AccessState(
             permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
+        // The subscriptions for which the authorizer has asked to see deliveries still exist.
+        access.asksDeliveries = session.pointee.access?.asksDeliveries ?? false
+        return access
     }
 
     /// The client's identity for an authorizer. Reconstructed from the session if it was not kept.
@@ -256,7 +271,9 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         guard authorizations.isStale(index) else { return true }
-        return refetch(session, index)
+        guard refetch(session, index) else { return false }
+        authorizations.markRefreshed(index)
+        return true
     }
 
     /// Loads the current rules for the session. Returns false if they do not allow the client to
@@ -278,13 +295,19 @@ extension Worker {
         {
             session.pointee.flags.insert(.checksDelivery)
         }
+        if let access, access.permissions == nil,
+            access.asksDeliveries || access.deliveryRules != nil
+        {
+            session.pointee.flags.insert(.checksDelivery)
+        }
         return true
     }
 
     /// Enables delivery checks for a resumed persistent session. Its subscriptions were made by
     /// earlier connections and authorized under the rules of that time.
     func checkResumedDeliveries(_ session: UnsafeMutablePointer<Session>) {
-        guard let permissions = session.pointee.access?.permissions,
+        guard let access = session.pointee.access,
+            let permissions = access.permissions ?? access.deliveryRules,
             !permissions.allowsEveryReceive
         else { return }
         session.pointee.flags.insert(.checksDelivery)

@@ -24,6 +24,9 @@ public final class CompiledPermissions: Sendable {
 
     /// Whether the authorizer must also allow each connect, publish and subscribe.
     package let needsCallback: Bool
+    /// Whether the authorizer is queried as for `Permissions.ask`, and applies these rules itself.
+    /// The event loop then applies them only to deliveries.
+    package let defersToAuthoriser: Bool
     /// The operator's rules, if these are the rules of a `LoginGrant`. Both must allow an action.
     private let outer: CompiledPermissions?
     /// The placeholders that a grant's rules may substitute. An `AccessIdentity` is built for the
@@ -59,11 +62,19 @@ public final class CompiledPermissions: Sendable {
             needsCallback: needsCallback)
     }
 
+    /// Allows what `rules` allow, if the authorizer allows it too. See `defersToAuthoriser`.
+    package convenience init(deferring rules: CompiledPermissions) {
+        self.init(
+            [], true, rules.format, rules.disconnectCause, outer: rules, safeMask: .max,
+            needsCallback: true, defersToAuthoriser: true)
+    }
+
     private init(
         _ rules: [AccessRule], _ isDefaultAllow: Bool, _ format: AccessFormat,
         _ disconnectCause: EventCause, outer: CompiledPermissions?, safeMask: UInt8,
-        needsCallback: Bool
+        needsCallback: Bool, defersToAuthoriser: Bool = false
     ) {
+        self.defersToAuthoriser = defersToAuthoriser
         self.outer = outer
         self.safeMask = safeMask
         self.needsCallback = needsCallback
