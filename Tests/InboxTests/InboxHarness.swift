@@ -326,7 +326,7 @@ extension InboxHarness {
     @discardableResult
     func insert(
         _ text: String, to receivers: [InsertCommand.Receiver], expiry: UInt32? = nil,
-        source: OutboxSource? = nil
+        source: OutboxSource? = nil, terms: InsertTerms? = nil
     ) -> [InsertOutcome] {
         let result = apply(
             .insert(
@@ -335,7 +335,7 @@ extension InboxHarness {
                     messages: [
                         .init(
                             record: Array(text.utf8), expirySeconds: expiry, source: source,
-                            receivers: receivers)
+                            terms: terms, receivers: receivers)
                     ])))
         return InboxHarness.outcomes(result)
     }

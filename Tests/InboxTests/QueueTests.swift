@@ -395,11 +395,12 @@ struct QueueTests {
     @Test("a repeated fan-out cannot store a dropped message behind later ones")
     func droppedStaysDropped() throws {
         var anna = TestClient("anna")
-        try anna.connect(host, limits: .init(messagesMax: 1, bytesMax: 0, policy: .dropNewest))
-        let receiver = anna.receiver(qos: 2)
+        let limits = QueueLimits(messagesMax: 1, bytesMax: 0, policy: .dropNewest)
+        try anna.connect(host, limits: limits)
+        let (receiver, terms) = (anna.receiver(qos: 2), InsertTerms(limits: limits))
         func publish(_ sequence: UInt64, to replica: InboxHarness) -> [InsertOutcome] {
             let source = OutboxSource(identity: 5, origin: 1, sequence: sequence)
-            return replica.insert("m", to: [receiver], source: source)
+            return replica.insert("m", to: [receiver], source: source, terms: terms)
         }
         #expect(publish(1, to: host) == [.stored])
         #expect(publish(2, to: host) == [.droppedFullMessages])
@@ -411,6 +412,21 @@ struct QueueTests {
             #expect(publish(3, to: replica) == [.duplicate])
             #expect(publish(4, to: replica) == [.stored])
         }
+    }
+
+    @Test("a log of format 1 still stores the repeat of a dropped message")
+    func droppedInFormat1() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host, limits: .init(messagesMax: 1, bytesMax: 0, policy: .dropNewest))
+        let receiver = anna.receiver(qos: 2)
+        func publish(_ sequence: UInt64) -> [InsertOutcome] {
+            let source = OutboxSource(identity: 5, origin: 1, sequence: sequence)
+            return host.insert("m", to: [receiver], source: source)
+        }
+        #expect(publish(1) == [.stored])
+        #expect(publish(2) == [.droppedFullMessages])
+        anna.acknowledge(host, [1])
+        #expect(publish(2) == [.stored])
     }
 
     @Test("a duplicate is detected however many other sources have published since")

@@ -123,7 +123,8 @@ extension InboxMachine {
         let size = UInt32(insertion.head.record.count)
         if let refusal = makeRoom(index, receiver.options, size, terms, &droppedOldest, output) {
             // The sender retries a rejected message and a group's lease. Other refusals are final.
-            if let source = insertion.head.source, refusal != .rejected,
+            // An insert without terms is from a format 1 log, in which a repeat could be stored.
+            if let source = insertion.head.source, terms != nil, refusal != .rejected,
                 !receiver.options.sparesOthers
             {
                 mark(index, source, isDropped: true, output)
