@@ -7,6 +7,7 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/common.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/health.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/node.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/metrics.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/messages.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/sessions.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/queues.json" suffix(, 0, )

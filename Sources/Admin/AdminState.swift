@@ -1,5 +1,6 @@
 import Base
 import Broker
+import EventLoops
 import Policy
 
 /// The HTTP listener's own state: API keys, the version, request counts and cached metrics.
@@ -15,6 +16,9 @@ package final class AdminState: Sendable {
     package let version: String
     package let startedAtMilliseconds: UInt64
     let process: ProcessControl
+    /// The TLS contexts of all listeners, whose expiry is a metric.
+    let certificates: [TLSContextStore]
+    let tenantLabels = TenantLabels()
     private let keys: Guarded<APIKeyTable>
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
@@ -23,8 +27,9 @@ package final class AdminState: Sendable {
 
     package init(
         version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int,
-        process: ProcessControl
+        process: ProcessControl, certificates: [TLSContextStore] = []
     ) {
+        self.certificates = certificates
         self.process = process
         self.version = version
         self.startedAtMilliseconds = startedAtMilliseconds

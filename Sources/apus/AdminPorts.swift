@@ -24,7 +24,8 @@ final class AdminPorts {
         control = AdminControl(configuration.log, log: log, sinks: sinks)
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
-            keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI)
+            keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
+            certificates: certificates.contexts)
         for listener in configuration.listeners where listener.kind == .http {
             var options = AdminOptions(address: listener.address)
             options.proxyProtocol = listener.proxyProtocol

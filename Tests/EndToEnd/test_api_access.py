@@ -64,6 +64,7 @@ CALLS = {
     "showKey": Call("admin", "tenant", 200),
     "deleteKey": Call("admin", "tenant", 404),
     "listNodes": Call("viewer", "cluster", 200),
+    "clusterMetrics": Call("viewer", "cluster", 200),
     "initCluster": Call("admin", "cluster", 409),
     "drainNode": Call("operator", "cluster", 404),
     "undrainNode": Call("operator", "cluster", 404),

@@ -38,6 +38,8 @@ package final class CertificateStore {
 
     package var isEmpty: Bool { entries.isEmpty }
 
+    package var contexts: [TLSContextStore] { entries.map(\.contexts) }
+
     package func context(of listener: String) -> TLSContextStore? {
         entries.first { $0.listener.name == listener }?.contexts
     }

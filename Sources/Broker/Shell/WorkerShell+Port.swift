@@ -142,6 +142,7 @@ extension WorkerShell {
         snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
         snapshot[.poolBytesKept] = UInt64(clamping: counters.poolKept)
         fillMemory(&snapshot)
+        fillNode(&snapshot)
     }
 
     /// These counters belong to the node, so only one loop reports them.

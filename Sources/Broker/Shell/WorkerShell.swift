@@ -365,6 +365,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             rounds += 1
         }
         if hasMore || !selfMail.isEmpty { withLoop { $0.requestTurn() } }
+        worker.closeTurnMetrics()
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }
         options.beats?.beat(loop.worker)

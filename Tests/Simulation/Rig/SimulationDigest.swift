@@ -38,6 +38,7 @@ package struct SimulationDigest: Sendable {
         }
         for row in MetricTable.memoryRows { snapshot[row.metric] = 0 }
         snapshot[.retainedBytes] = 0
+        snapshot.replicas = []
         add(.adminResponse, step: step, source: ticket, AdminResponse.snapshot(snapshot).encoded)
     }
 

@@ -23,6 +23,7 @@ extension AdminHandler {
     var snapshot: MetricsSnapshot {
         var snapshot = MetricsSnapshot(worker: worker.address.worker)
         fillWork(&snapshot)
+        fillNode(&snapshot)
         fillRanges(&snapshot)
         fillMemory(&snapshot)
         worker.port.fill(&snapshot)
@@ -69,21 +70,44 @@ extension AdminHandler {
         snapshot[.lateTurns] = worker.metrics.lateTurns
     }
 
+    private func fillNode(_ snapshot: inout MetricsSnapshot) {
+        snapshot[latency: .puback] = worker.metrics.latency.puback
+        snapshot[latency: .connect] = worker.metrics.latency.connect
+        snapshot[latency: .delivery] = worker.metrics.latency.delivery
+        snapshot[latency: .loopTurn] = worker.metrics.latency.turn
+        snapshot[.queuedBytes] = UInt64(clamping: worker.tenants.queuedBytes)
+        guard worker.address.worker == WorkerIndex(0) else { return }
+        let nodes = nodeList
+        snapshot[.nodes] = UInt64(nodes.count)
+        snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable })
+        snapshot[.diskFree] = worker.nodeLoad.diskFree
+        snapshot[.diskTotal] = worker.nodeLoad.diskTotal
+        snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0
+        snapshot[.memoryUsed] = UInt64(worker.nodeLoad.memory)
+        snapshot[.memoryLimit] = UInt64(clamping: worker.limits.memory)
+    }
+
     private func fillRanges(_ snapshot: inout MetricsSnapshot) {
         snapshot[.rangesWithoutLeader] = UInt64(worker.leaderless.count)
         snapshot[.toleratedFailures] = UInt64(toleratedFailures)
+        let progress = worker.host.replicaProgress
         worker.host.forEachMachine { descriptor, machine in
+            var replica = MetricsSnapshot.Replica(
+                range: descriptor.id, isLeader: progress[descriptor.id]?.isLeader ?? false,
+                logIndex: progress[descriptor.id]?.logIndex ?? 0, size: machine.size)
             if descriptor.leader == worker.address { snapshot[.rangesLed] += 1 }
             snapshot[.rangeTerms] &+= descriptor.leaderTerm
             if let inbox = machine as? InboxMachine {
-                snapshot[.storedSessions] += inbox.storedSessions
-                snapshot[.storedSubscriptions] += inbox.subscriptionTotal
-                snapshot[.storedMessages] += inbox.queueTotals.messages
-                snapshot[.storedMessageBytes] += inbox.queueTotals.bytes
+                replica[.storedSessions] = inbox.storedSessions
+                replica[.storedSubscriptions] = inbox.subscriptionTotal
+                replica[.storedMessages] = inbox.queueTotals.messages
+                replica[.storedMessageBytes] = inbox.queueTotals.bytes
             } else if let retain = machine as? RetainMachine {
-                snapshot[.retainedTopics] += UInt64(retain.topicCount)
+                replica[.retainedTopics] = UInt64(retain.topicCount)
                 snapshot[.retainedBytes] += UInt64(retain.byteCount)
             }
+            for metric in MetricTable.replicated { snapshot[metric] += replica[metric] }
+            snapshot.replicas.append(replica)
         }
     }
 
@@ -93,6 +117,9 @@ extension AdminHandler {
             let record = worker.tenants[TenantSlot(index)]
             var tenant = MetricsSnapshot.Tenant(name: record.pointee.name.text)
             tenant.connections = UInt64(record.pointee.account.used(.totalConnections))
+            tenant.bytesIn = worker.sessions.received.byTenant[Int(index)]
+            tenant.bytesOut = worker.output.sent.byTenant[Int(index)]
+            tenant.quotas = Self.quotas(of: record)
             if let row = totals.tenants[record.pointee.name] {
                 tenant.events = Self.counted(row.events)
                 tenant.drops = Self.counted(row.drops)
@@ -102,6 +129,18 @@ extension AdminHandler {
             } else {
                 snapshot.hide(tenant)
             }
+        }
+    }
+
+    private static func quotas(
+        of tenant: UnsafeMutablePointer<TenantRecord>
+    ) -> [MetricsSnapshot.Quota] {
+        ResourceType.allCases.compactMap { resource in
+            let limit = resource.limit(tenant.pointee.settings)
+            guard limit > 0, !resource.isRate else { return nil }
+            return MetricsSnapshot.Quota(
+                resource: resource, used: UInt64(tenant.pointee.account.used(resource)),
+                limit: UInt64(limit))
         }
     }
 

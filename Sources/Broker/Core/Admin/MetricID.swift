@@ -30,6 +30,16 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     // Events for MQTT topics and webhooks.
     case topicEventsPublished, topicEventsDiscarded
     case webhookEventsDelivered, webhookEventsDiscarded, webhookEventsQueued, webhookRequestsFailed
+    // Nodes and links. New cases go at the end, because raw values travel between nodes.
+    case nodes, nodesUnreachable, snapshotsSent, snapshotsInstalled
+    case linkBytesIn, linkBytesOut, linkBytesResent, linkBlocksDropped, linksOpened
+    case linkBacklogBytes
+    // Storage.
+    case diskFree, diskTotal, diskFull, logBytes, logBytesWritten, logQueueBytes
+    case rocksFileBytes, rocksPendingCompactionBytes, rocksCompactions, rocksBlockCacheBytes
+    case rocksErrors
+    // The node.
+    case loops, memoryUsed, memoryLimit, queuedBytes
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -65,8 +75,19 @@ package struct MetricDescriptor: Sendable {
 
 /// The descriptors of all metrics, one each. A test checks the table against the enum.
 package enum MetricTable {
-    package static let rows: [MetricDescriptor] =
-        clientRows + messageRows + rangeRows + eventRows + loopRows + memoryRows
+    package static let rows: [MetricDescriptor] = sections.flatMap(\.rows) + memoryRows
+
+    static let sections: [(title: String, rows: [MetricDescriptor])] = [
+        ("Clients", clientRows), ("Messages", messageRows), ("Ranges", rangeRows),
+        ("Nodes and links", linkRows), ("Storage", storageRows), ("Event delivery", eventRows),
+        ("Loops and memory", loopRows),
+    ]
+
+    /// The metrics of stored data, which every replica of a range counts.
+    package static let replicated: [MetricID] = [
+        .storedSessions, .storedSubscriptions, .storedMessages, .storedMessageBytes,
+        .retainedTopics,
+    ]
 
     /// The help text suffix for a metric that every node with a replica of the same range counts.
     private static let perReplicaSuffix =
@@ -117,6 +138,9 @@ package enum MetricTable {
         MetricDescriptor(
             .queued, "messages_queued", .counter,
             "Messages that had to wait in the queue of a transient session."),
+        MetricDescriptor(
+            .queuedBytes, "session_queue_bytes", .gauge,
+            "Bytes of messages waiting in the queues of transient sessions."),
         MetricDescriptor(
             .parked, "publishes_parked", .counter,
             "Messages that had to wait for a route lookup."),
@@ -194,6 +218,63 @@ package enum MetricTable {
             "Internal requests made by the HTTP API and the $SYS publisher."),
     ]
 
+    private static let linkRows = [
+        MetricDescriptor(
+            .nodes, "cluster_nodes", .common, "Members of the cluster, as far as this node knows."),
+        MetricDescriptor(
+            .nodesUnreachable, "cluster_nodes_unreachable", .common,
+            "Members that this node cannot reach."),
+        MetricDescriptor(
+            .snapshotsSent, "snapshots_sent", .counter, "Range snapshots sent to other nodes."),
+        MetricDescriptor(
+            .snapshotsInstalled, "snapshots_installed", .counter,
+            "Range snapshots installed on this node."),
+        MetricDescriptor(
+            .linkBytesIn, "link_received_bytes", .counter, "Bytes received from other nodes."),
+        MetricDescriptor(.linkBytesOut, "link_sent_bytes", .counter, "Bytes sent to other nodes."),
+        MetricDescriptor(
+            .linkBytesResent, "link_resent_bytes", .counter,
+            "Bytes sent again after a link was reconnected."),
+        MetricDescriptor(
+            .linkBlocksDropped, "link_blocks_dropped", .counter,
+            "Best-effort blocks dropped because their link was down or full."),
+        MetricDescriptor(
+            .linksOpened, "links_opened", .counter, "Links established to other nodes."),
+        MetricDescriptor(
+            .linkBacklogBytes, "link_backlog_bytes", .gauge,
+            "Bytes that other nodes have not yet confirmed."),
+    ]
+
+    private static let storageRows = [
+        MetricDescriptor(
+            .diskFree, "disk_free_bytes", .common,
+            "Free space on the data disk; 0 with storage: memory."),
+        MetricDescriptor(
+            .diskTotal, "disk_size_bytes", .common, "Size of the data disk; 0 with storage: memory."
+        ),
+        MetricDescriptor(
+            .diskFull, "disk_full", .common, "1 while free space is below limits.diskReserve."),
+        MetricDescriptor(
+            .logBytes, "log_size_bytes", .gauge,
+            "Size of the log when a segment was last added or removed."),
+        MetricDescriptor(
+            .logBytesWritten, "log_written_bytes", .counter, "Bytes appended to the log."),
+        MetricDescriptor(
+            .logQueueBytes, "log_queue_bytes", .gauge, "Bytes waiting to be appended to the log."),
+        MetricDescriptor(
+            .rocksFileBytes, "rocksdb_file_bytes", .gauge, "Size of RocksDB's table files."),
+        MetricDescriptor(
+            .rocksPendingCompactionBytes, "rocksdb_pending_compaction_bytes", .gauge,
+            "Estimated bytes that RocksDB has yet to compact."),
+        MetricDescriptor(
+            .rocksCompactions, "rocksdb_compactions_running", .gauge, "Compactions in progress."),
+        MetricDescriptor(
+            .rocksBlockCacheBytes, "rocksdb_block_cache_bytes", .gauge,
+            "Memory used by RocksDB's block cache."),
+        MetricDescriptor(
+            .rocksErrors, "rocksdb_errors", .counter, "Errors in RocksDB's background work."),
+    ]
+
     private static let eventRows = [
         MetricDescriptor(
             .topicEventsPublished, "topic_events_published", .counter,
@@ -216,6 +297,12 @@ package enum MetricTable {
     ]
 
     private static let loopRows = [
+        MetricDescriptor(.loops, "loops", .common, "Worker loops."),
+        MetricDescriptor(
+            .memoryUsed, "memory_used_bytes", .common,
+            "Memory that counts towards limits.memory, including the kernel's for connections."),
+        MetricDescriptor(
+            .memoryLimit, "memory_limit_bytes", .common, "limits.memory; 0 if there is none."),
         MetricDescriptor(
             .lateTurns, "loop_turns_late", .counter,
             "Event loop iterations that took longer than limits.loopLag."),

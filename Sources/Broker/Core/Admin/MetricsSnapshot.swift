@@ -1,12 +1,14 @@
 import Base
+import KV
 import Policy
 
 /// A snapshot of one worker's counters and gauges, returned in an admin response.
 ///
 /// ```
 ///   worker u16 | values: list of u64 | tenants: list of
-///      (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise)
-///   | aggregated tenants u32
+///      (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise
+///       | bytes in u64 | bytes out u64 | list of quota)
+///   | aggregated tenants u32 | list of listener | list of replica | list of histogram
 /// ```
 package struct MetricsSnapshot: Equatable, Sendable {
     /// A worker's counters for one tenant. Event kinds and drop reasons with a count of zero are
@@ -17,8 +19,20 @@ package struct MetricsSnapshot: Equatable, Sendable {
         package var connections: UInt64 = 0
         package var events: [UInt8: UInt64] = [:]
         package var drops: [UInt8: UInt64] = [:]
+        package var bytesIn: UInt64 = 0
+        package var bytesOut: UInt64 = 0
+        package var quotas: [Quota] = []
 
         package init(name: String) { self.name = name }
+
+        /// Adds everything but the quotas.
+        package mutating func add(_ other: Tenant) {
+            connections &+= other.connections
+            events.merge(other.events, uniquingKeysWith: &+)
+            drops.merge(other.drops, uniquingKeysWith: &+)
+            bytesIn &+= other.bytesIn
+            bytesOut &+= other.bytesOut
+        }
     }
 
     package var worker: WorkerIndex
@@ -28,6 +42,10 @@ package struct MetricsSnapshot: Equatable, Sendable {
     /// The number of tenants beyond `NodeRequestLimits.tenantsInMetrics`. They are aggregated in
     /// the last element of `tenants`, whose name is empty.
     package var aggregatedTenants: UInt32 = 0
+    package var listeners: [Listener] = []
+    package var replicas: [Replica] = []
+    /// Indexed by the raw value of `LatencyID`.
+    private var latency = LatencyID.allCases.map { _ in LatencyHistogram() }
 
     package init(worker: WorkerIndex) {
         self.worker = worker
@@ -39,21 +57,34 @@ package struct MetricsSnapshot: Equatable, Sendable {
         set { values[Int(metric.rawValue)] = newValue }
     }
 
+    package subscript(latency id: LatencyID) -> LatencyHistogram {
+        get { latency[Int(id.rawValue)] }
+        set { latency[Int(id.rawValue)] = newValue }
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: worker.rawValue)
         writer.append(list: values) { $0.append(bigEndian: $1) }
         writer.append(list: tenants) { writer, tenant in
             writer.append(text: tenant.name)
             writer.append(bigEndian: tenant.connections)
-            for counts in [tenant.events, tenant.drops] {
-                let sorted = counts.sorted { $0.key < $1.key }
-                writer.append(list: sorted) {
-                    $0.append($1.key)
-                    $0.append(bigEndian: $1.value)
-                }
-            }
+            Self.append(counts: tenant.events, to: &writer)
+            Self.append(counts: tenant.drops, to: &writer)
+            writer.append(bigEndian: tenant.bytesIn)
+            writer.append(bigEndian: tenant.bytesOut)
+            writer.append(list: tenant.quotas) { $1.encode(into: &$0) }
         }
         writer.append(bigEndian: aggregatedTenants)
+        writer.append(list: listeners) { $1.encode(into: &$0) }
+        writer.append(list: replicas) { $1.encode(into: &$0) }
+        writer.append(list: latency) { $1.encode(into: &$0) }
+    }
+
+    static func append(counts: [UInt8: UInt64], to writer: inout ByteWriter) {
+        writer.append(list: counts.sorted { $0.key < $1.key }) {
+            $0.append($1.key)
+            $0.append(bigEndian: $1.value)
+        }
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -68,12 +99,28 @@ package struct MetricsSnapshot: Equatable, Sendable {
             tenant.connections = try reader.readUInt64(bytes)
             tenant.events = try Self.counts(bytes, &reader)
             tenant.drops = try Self.counts(bytes, &reader)
+            tenant.bytesIn = try reader.readUInt64(bytes)
+            tenant.bytesOut = try reader.readUInt64(bytes)
+            let quotas: [Quota?] = try reader.list(bytes) { reader throws(ByteShortage) in
+                try Quota(bytes, &reader)
+            }
+            tenant.quotas = quotas.compactMap { $0 }
             return tenant
         }
         aggregatedTenants = try reader.readUInt32(bytes)
+        listeners = try reader.list(bytes) { reader throws(ByteShortage) in
+            try Listener(bytes, &reader)
+        }
+        replicas = try reader.list(bytes) { reader throws(ByteShortage) in
+            try Replica(bytes, &reader)
+        }
+        let histograms = try reader.list(bytes) { reader throws(ByteShortage) in
+            try LatencyHistogram.decode(bytes, &reader)
+        }
+        for (index, histogram) in zip(latency.indices, histograms) { latency[index] = histogram }
     }
 
-    private static func counts(
+    static func counts(
         _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> [UInt8: UInt64] {
         let pairs = try reader.list(bytes) { reader throws(ByteShortage) in
@@ -137,9 +184,6 @@ extension MetricsSnapshot {
     mutating func hide(_ tenant: Tenant) {
         if aggregatedTenants == 0 { tenants.append(Tenant(name: "")) }
         aggregatedTenants += 1
-        let last = tenants.count - 1
-        tenants[last].connections += tenant.connections
-        tenants[last].events.merge(tenant.events, uniquingKeysWith: +)
-        tenants[last].drops.merge(tenant.drops, uniquingKeysWith: +)
+        tenants[tenants.count - 1].add(tenant)
     }
 }

@@ -35,7 +35,8 @@ extension Worker {
     ) {
         _ = session.pointee.windows.releaseInbound(packetID)
         guard
-            let serial = session.pointee.windows.openInbound(packetID: packetID, qos: .exactlyOnce)
+            let serial = session.pointee.windows.openInbound(
+                packetID: packetID, qos: .exactlyOnce, readAt: LatencyMetrics.stamp(now))
         else { return }
         awaitOutcome(serial: serial, sequence: 0, session, index)
     }

@@ -15,6 +15,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     private var writeWatch = WriteWatch()
     /// Nil unless a trace is running.
     var tracer: Tracer?
+    private(set) var sent = TrafficCounters()
 
     /// The port must outlive the writer.
     init(_ port: Port) { self.port = .passUnretained(port) }
@@ -100,6 +101,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
                 start: cursor.pointee.position - written, count: written)
             tracer.sent(bytes, shared: shared, session)
         }
+        sent.count(written &+ sharedCount, session)
         if session.pointee.flags.contains(.writeWatched) {
             writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
         }

@@ -180,7 +180,7 @@ extension Worker {
                 code: .unsupportedProtocolVersion, event: .channel(.unacceptedProtocolVer),
                 cause: EventCause("this version of MQTT is turned off", option))
         }
-        if (session.pointee.cold?.connectSize ?? 0) > settings.packetBytesMax {
+        if Int(session.pointee.cold?.connectRead.size ?? 0) > settings.packetBytesMax {
             return ConnectRefusal(
                 code: .packetTooLarge,
                 event: .channel(.protocolError(statement: "CONNECT too large")),
@@ -387,6 +387,8 @@ extension Worker {
             connack.properties = connackProperties(packet, cold, settings, session)
         }
         metrics.sessionsLive &+= 1
+        metrics.latency.recordConnect(
+            nanoseconds: UInt64(LatencyMetrics.stamp(now) &- cold.connectRead.at) << 10)
         if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
         if !sessionPresent { recordSessionStart(session) }
         let limit = Int(session.pointee.packetSizeMax)

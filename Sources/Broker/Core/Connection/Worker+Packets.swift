@@ -19,6 +19,7 @@ extension Worker {
         let consumed = handlePackets(bytes, session, index)
         if isTraced { output.tracer?.consumed(consumed, session) }
         input.endReading()
+        sessions.received.count(consumed, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }
@@ -224,7 +225,9 @@ extension Worker {
     ) throws(DecodeFault) {
         if session.pointee.phase == .awaitsConnect, header.type == .connect {
             let packet = try ConnectPacket.decode(header, bytes, decodeOptions(session))
-            coldState(session).connectSize = header.totalSize
+            coldState(session).connectRead = (
+                UInt32(clamping: header.totalSize), LatencyMetrics.stamp(now)
+            )
             handleConnect(packet, session, index)
         } else if session.pointee.phase == .authenticating, header.type == .auth {
             let packet = try AuthPacket.decode(header, bytes, decodeOptions(session))

@@ -100,6 +100,7 @@ extension Worker {
             : writeUnshared(&message, options, expiry, version, session)
         guard isWritten else { return false }
         recordPushed(message, options, session)
+        recordDeliveryLatency(message, options, session)
         if options.qos != .atMostOnce {
             let bytes = message.topic.count &+ message.forwarded.count &+ message.payload.count
             session.pointee.windows.pacer.recordSent(bytes: bytes, now: now)

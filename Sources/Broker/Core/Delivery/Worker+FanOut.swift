@@ -147,6 +147,7 @@ extension Worker {
         }
         metrics.publishesOut &+= UInt64(copied)
         metrics.bytesOut &+= UInt64(copiedBytes)
+        metrics.latency.recordDeliveries(copied, publishedAt: message.publishedAt, now: messageTime)
         events.count(.qos0Pushed, message.tenant, by: copied)
     }
 

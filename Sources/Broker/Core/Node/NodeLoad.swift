@@ -119,6 +119,10 @@ package final class NodeLoad: Sendable {
         cells.publish(Cell.diskTotal.rawValue, space.total)
     }
 
+    /// The data disk at the last measurement, in bytes; 0 without one.
+    var diskFree: UInt64 { cells.load(Cell.diskFree.rawValue) }
+    var diskTotal: UInt64 { cells.load(Cell.diskTotal.rawValue) }
+
     /// Records that the queues of persistent sessions and groups have grown by `change` bytes,
     /// which may be negative.
     package func addQueuedBytes(_ change: Int) {

@@ -17,6 +17,7 @@ extension Worker {
     /// Records that the last turn took `length` nanoseconds.
     package func recordTurnDuration(_ length: UInt64) {
         metrics.busyNanoseconds &+= length
+        metrics.latency.recordTurn(nanoseconds: length)
         guard overload.isTooLong(turn: length) else { return }
         metrics.lateTurns &+= 1
         if let event = overload.recordLateTurn(length, now: now) { report(event) }

@@ -32,6 +32,10 @@ struct EncodedPublishBatch {
     let packets: UnsafeRawBufferPointer
     private let record: UnsafeRawBufferPointer
 
+    var publishedAt: WallTime {
+        MessageRecordView(trusted: RawSpan(_unsafeBytes: record)).fields.publishedAt
+    }
+
     /// Parses a batch that this process has written, without validation.
     init(_ bytes: UnsafeRawBufferPointer) {
         let end = Self.headerSize &+ Int(Self.load(bytes, 0, UInt32.self))

@@ -139,6 +139,7 @@ extension Worker {
                 entry.qos == .atLeastOnce ? .puback : .pubrec, session, packetID: entry.packetID,
                 reasonCode: entry.reasonCode)
             recordAcknowledged(entry, session)
+            metrics.latency.recordAcknowledgement(readAt: entry.readAt, now: now)
         }
         // Time that the client spends waiting for the broker does not count towards keep alive.
         session.pointee.lastReceived = now

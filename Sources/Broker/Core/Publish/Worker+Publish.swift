@@ -387,7 +387,8 @@ extension Worker {
             resumed = resumedCount(session)
         }
         let verdict = session.pointee.windows.receivePublish(
-            packetID: packet.packetID, qos: packet.qos, limit: limit + resumed)
+            packetID: packet.packetID, qos: packet.qos, limit: limit + resumed,
+            readAt: LatencyMetrics.stamp(now))
         switch verdict {
         case .publish(let serial, let isLast):
             if isLast { pauseAtWindow(session, index) }

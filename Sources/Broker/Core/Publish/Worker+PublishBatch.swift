@@ -121,13 +121,14 @@ extension Worker {
         let endMax = start.offset &+ WorkerLimits.publishBatchBytesMax
         var batch = PublishBatch(end: start.offset)
         var header = start.header
+        let readAt = LatencyMetrics.stamp(now)
         while batch.count < countMax, header.totalSize <= sizeMax,
             batch.end &+ header.totalSize <= endMax,
             let packet = PublishPacket.decode(header, bytes, version, like: run.first)
         {
             if qos != .atMostOnce {
                 let isPassed = session.pointee.windows.passInbound(
-                    packetID: packet.packetID, qos: qos, isDone: !waits)
+                    packetID: packet.packetID, qos: qos, isDone: !waits, readAt: readAt)
                 guard isPassed else { break }
                 packetIDOffsets[batch.count] = packet.topic.end &- start.offset
             }
@@ -214,6 +215,7 @@ extension Worker {
         sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
             packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
         }
+        metrics.latency.countImmediateAcknowledgements(count)
         events.count(
             qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant, by: count)
     }
@@ -308,6 +310,8 @@ extension Worker {
         }
         events.count(.delivered, tenant, by: batch.count)
         copy(batch.packets, batch.count, batch.qos, tenant, to: receivers)
+        metrics.latency.recordDeliveries(
+            batch.count &* receivers.count, publishedAt: batch.publishedAt, now: messageTime)
         return true
     }
 }

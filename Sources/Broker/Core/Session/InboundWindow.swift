@@ -18,6 +18,8 @@ package struct InboundWindow: ~Copyable {
         /// Valid only once `isDone` is true.
         package var reasonCode: ReasonCode
         package var isDone: Bool
+        /// When the PUBLISH was read; see `LatencyMetrics.stamp`.
+        var readAt: UInt32
     }
 
     private var entries = RingQueue<Entry>()
@@ -51,14 +53,15 @@ package struct InboundWindow: ~Copyable {
     /// Adds a PUBLISH and returns its serial, or nil for a QoS 2 duplicate. For a duplicate,
     /// `isAnswered` tells whether PUBREC must be sent now or will be sent when the first copy is
     /// done.
-    package mutating func open(packetID: UInt16, qos: QoS) -> UInt32? {
+    package mutating func open(packetID: UInt16, qos: QoS, readAt: UInt32 = 0) -> UInt32? {
         if qos == .exactlyOnce {
             guard unreleased.insert(packetID) else { return nil }
         } else {
             openQoS1 += 1
         }
         entries.append(
-            Entry(packetID: packetID, qos: qos, reasonCode: .success, isDone: false))
+            Entry(packetID: packetID, qos: qos, reasonCode: .success, isDone: false, readAt: readAt)
+        )
         return nextSerial &- 1
     }
 
@@ -68,7 +71,8 @@ package struct InboundWindow: ~Copyable {
     /// Adds one PUBLISH of a same-topic batch. Returns false if the packet must be handled
     /// individually because an exchange with its packet ID is still in progress. If its outcome is
     /// already known (`isDone`) and its acknowledgement can be sent at once, no entry is added.
-    package mutating func pass(packetID: UInt16, qos: QoS, isDone: Bool) -> Bool {
+    package mutating func pass(packetID: UInt16, qos: QoS, isDone: Bool, readAt: UInt32 = 0) -> Bool
+    {
         if qos == .atLeastOnce {
             if unreleased.count > 0, unreleased.contains(packetID) { return false }
         } else {
@@ -76,7 +80,9 @@ package struct InboundWindow: ~Copyable {
         }
         if isDone, isEmpty { return true }
         if qos == .atLeastOnce { openQoS1 += 1 }
-        entries.append(Entry(packetID: packetID, qos: qos, reasonCode: .success, isDone: isDone))
+        entries.append(
+            Entry(
+                packetID: packetID, qos: qos, reasonCode: .success, isDone: isDone, readAt: readAt))
         return true
     }
 

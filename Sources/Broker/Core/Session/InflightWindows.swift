@@ -61,7 +61,9 @@ package struct InflightWindows: ~Copyable {
 
     /// Decides how to handle a PUBLISH. `limit` is the Receive Maximum that was announced to this
     /// client.
-    package mutating func receivePublish(packetID: UInt16, qos: QoS, limit: Int) -> PublishVerdict {
+    package mutating func receivePublish(packetID: UInt16, qos: QoS, limit: Int, readAt: UInt32 = 0)
+        -> PublishVerdict
+    {
         if qos == .exactlyOnce, inbound.unreleased.contains(packetID) {
             return inbound.isAnswered(packetID) ? .respondToRepeat : .ignoreRepeat
         }
@@ -72,9 +74,12 @@ package struct InflightWindows: ~Copyable {
             ? inbound.unreleased.contains(packetID) : inbound.isOpenQoS1(packetID)
         if isInUse {
             return .identifierInUse(
-                serial: version == .v5 ? inbound.open(packetID: packetID, qos: qos) : nil)
+                serial: version == .v5
+                    ? inbound.open(packetID: packetID, qos: qos, readAt: readAt) : nil)
         }
-        guard let serial = inbound.open(packetID: packetID, qos: qos) else { return .ignoreRepeat }
+        guard let serial = inbound.open(packetID: packetID, qos: qos, readAt: readAt) else {
+            return .ignoreRepeat
+        }
         // Pause a client only for acknowledgements that the broker has yet to send. The client must
         // remain able to complete its QoS 2 exchanges.
         return .publish(serial: serial, isLast: pausesAtLimit && inbound.waitingCount >= limit)
@@ -95,14 +100,16 @@ package struct InflightWindows: ~Copyable {
     }
 
     /// Opens an exchange without the checks of `receivePublish`, and returns its serial.
-    package mutating func openInbound(packetID: UInt16, qos: QoS) -> UInt32? {
-        inbound.open(packetID: packetID, qos: qos)
+    package mutating func openInbound(packetID: UInt16, qos: QoS, readAt: UInt32 = 0) -> UInt32? {
+        inbound.open(packetID: packetID, qos: qos, readAt: readAt)
     }
 
     /// Takes one publish of a batch; see `InboundWindow.pass`.
     @inline(__always)
-    package mutating func passInbound(packetID: UInt16, qos: QoS, isDone: Bool) -> Bool {
-        inbound.pass(packetID: packetID, qos: qos, isDone: isDone)
+    package mutating func passInbound(packetID: UInt16, qos: QoS, isDone: Bool, readAt: UInt32 = 0)
+        -> Bool
+    {
+        inbound.pass(packetID: packetID, qos: qos, isDone: isDone, readAt: readAt)
     }
 
     /// Records the outcome of a publish. Acknowledgements still leave in the order of publishing.

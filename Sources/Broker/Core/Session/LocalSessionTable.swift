@@ -13,6 +13,8 @@ struct LocalSessionTable: ~Copyable {
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
     private var coldStateCount = 0
+    private(set) var countByListener = CounterRow()
+    var received = TrafficCounters()
 
     /// `seed` chooses the first generation. A message for a connection of an earlier node epoch
     /// is then unlikely to match a connection of this one.
@@ -63,12 +65,14 @@ struct LocalSessionTable: ~Copyable {
             Session(connection: key, generation: generation, listener: listener, now: now))
         while generations.count <= Int(index) { generations.append(0) }
         generations[Int(index)] = generation
+        countByListener.add(1, at: Int(listener))
         return index
     }
 
     mutating func remove(_ index: Int32) {
         let session = slab[pointer: index]
         generations[Int(index)] = 0
+        countByListener.add(-1, at: Int(session.pointee.listener))
         nameBytes -= session.pointee.names.byteCount
         if session.pointee.cold != nil { coldStateCount -= 1 }
         slab.remove(index)

@@ -9,9 +9,10 @@ final class SessionColdState {
     var inboundAliases: [[UInt8]] = []
     var outboundAliases: OutboundAliases?
     var will: WillMessage?
-    /// The CONNECT in progress, kept until CONNACK. `connectSize` is its size in bytes.
+    /// The CONNECT in progress, kept until CONNACK.
     var connect: ConnectPacket?
-    var connectSize = 0
+    /// Its size in bytes, and when it was read; see `LatencyMetrics.stamp`.
+    var connectRead: (size: UInt32, at: UInt32) = (0, 0)
     /// Whether part of a first packet has arrived, which means that the connection is not just a
     /// health check.
     var hasSentBytes = false

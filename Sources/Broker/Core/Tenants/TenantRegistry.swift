@@ -19,6 +19,8 @@ struct TenantRegistry: ~Copyable {
     /// The change of session memory since `publishUsage`, in bytes by slot.
     private var memoryChanges: [Int] = []
     private var slotsWithMemoryChanges: [TenantSlot] = []
+    /// The bytes in the queues of this worker's transient sessions.
+    private(set) var queuedBytes = 0
     private var settingChangesSeen: UInt64 = 0
     /// Whether any tenant is in debug mode. Per-message events are built only then.
     private(set) var isAnyDebugged = false
@@ -143,9 +145,8 @@ struct TenantRegistry: ~Copyable {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
         giveBack(.totalConnections, 1, session.pointee.tenant)
-        countMemory(
-            -Self.fixedBytes(session) - session.pointee.windows.queue.byteCount,
-            session.pointee.tenant)
+        countMemory(-session.pointee.windows.queue.byteCount, session.pointee.tenant)
+        changeMemory(by: -Self.fixedBytes(session), session.pointee.tenant)
     }
 
     /// The memory of a session without its queue. It does not change after CONNECT.
@@ -156,8 +157,14 @@ struct TenantRegistry: ~Copyable {
 
     // MARK: Usage
 
-    /// Records a change of session memory. The shared account is updated only once per turn.
+    /// Records that a session's queue has grown by `amount` bytes, which may be negative.
     mutating func countMemory(_ amount: Int, _ slot: TenantSlot) {
+        queuedBytes &+= amount
+        if amount != 0 { changeMemory(by: amount, slot) }
+    }
+
+    /// The shared account is updated only once per turn.
+    private mutating func changeMemory(by amount: Int, _ slot: TenantSlot) {
         let index = Int(slot.index)
         while memoryChanges.count <= index { memoryChanges.append(0) }
         if memoryChanges[index] == 0 { slotsWithMemoryChanges.append(slot) }

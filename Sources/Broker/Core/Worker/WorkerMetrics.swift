@@ -65,6 +65,7 @@ package struct WorkerMetrics: Sendable {
     /// The total length of the turns.
     package var busyNanoseconds: UInt64 = 0
     package var adminRequests: UInt64 = 0
+    var latency = LatencyMetrics()
 
     package init() {}
 

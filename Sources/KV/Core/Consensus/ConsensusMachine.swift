@@ -266,14 +266,15 @@ package final class ConsensusMachine {
     }
 
     /// Processes the pending output of all groups and submits this turn's log batches. Afterwards
-    /// the send buffer holds all messages of the turn.
-    package func endTurn() {
+    /// the send buffer holds all messages of the turn. `now` is used only for metrics.
+    package func endTurn(now: Instant = .zero) {
         while !dirty.isEmpty {
             let work = dirty
             dirty.removeAll(keepingCapacity: true)
             for group in work {
                 group.isDirty = false
                 if !group.isClosed, group.node.hasReady { settle(group) }
+                measureCommits(of: group, now: now)
             }
         }
         logBatcher.submit(tick: peers.ticks)
@@ -478,4 +479,5 @@ package struct ConsensusMetrics: Equatable, Sendable {
     package var snapshotsInstalled: UInt64 = 0
     package var snapshotsRefused: UInt64 = 0
     package var changesProposed: UInt64 = 0
+    package var commitLatency = LatencyHistogram()
 }

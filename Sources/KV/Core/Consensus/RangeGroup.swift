@@ -49,6 +49,7 @@ final class RangeGroup {
     /// The index of the entry with which this replica recovered its range in the current epoch, or
     /// 0. A removal notice from a node that does not know that entry is ignored.
     var forcedIndex: UInt64 = 0
+    var commitTimer = CommitTimer()
 
     init(
         home: WorkerAddress, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
@@ -58,6 +59,7 @@ final class RangeGroup {
         range = covered.range
         self.home = home
         self.log = log
+        commitTimer.reset(last: node.lastEntry.index)
         self.node = node
         self.members = members
         self.covered = covered

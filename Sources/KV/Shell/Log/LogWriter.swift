@@ -48,6 +48,7 @@ package final class LogWriter: @unchecked Sendable {
     private let onFailure: @Sendable (StoreError) -> Void
     private let queue = Guarded<Queue>(Queue())
     private let sharedStatus = Guarded<Status>(Status())
+    private let syncTimes = Guarded(LatencyHistogram())
     private let thread = BlockingPool(threadCount: 1, queueLimit: 2)
     package let metrics = LogMetrics()
 
@@ -75,6 +76,9 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     package var status: Status { sharedStatus.withLock { $0 } }
+    package var syncLatency: LatencyHistogram { syncTimes.withLock { $0 } }
+    /// The bytes of the batches that have been submitted but not started.
+    package var waitingBytes: Int { queue.withLock { $0.byteCount } }
 
     /// Submits a batch. Returns false if the queue is full (retry when a batch completes) or the
     /// writer has stopped. The caller then still owns the batch.
@@ -155,8 +159,11 @@ package final class LogWriter: @unchecked Sendable {
         metrics.recordGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
         complete(group, isDurable: false)
         if group.contains(where: \.isDurable) {
-            if syncInterval > .zero { nextSync = now() + syncInterval }
+            let start = now()
+            if syncInterval > .zero { nextSync = start + syncInterval }
             try log.sync()
+            let length = now().nanoseconds(since: start)
+            syncTimes.withLock { $0.record(nanoseconds: length) }
             metrics.recordSync()
             complete(group, isDurable: true)
         }

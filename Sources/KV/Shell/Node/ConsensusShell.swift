@@ -46,6 +46,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private let gossipPart: GossipPart?
     /// Gossip also runs on this loop.
     private var gossip: Gossip?
+    private var nextMetrics = Instant.zero
 
     package init(
         loop: EventLoop, node: NodeID, store: NodeStore, options: ConsensusOptions,
@@ -134,7 +135,13 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
         }
+        if loop.now >= nextMetrics { publishMetrics() }
         scheduleTick()
+    }
+
+    private func publishMetrics() {
+        nextMetrics = loop.now + .seconds(1)
+        store.updateMetrics(machine.metrics, lag: machine.replicationLag, links: links?.counters)
     }
 
     private func scheduleTick() {
@@ -145,7 +152,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         for (_, batch) in store.written.take(loop.worker) { machine.complete(batch) }
         stage.deliver(to: machine)
         logPort.retry()
-        machine.endTurn()
+        machine.endTurn(now: loop.now)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)

@@ -1,4 +1,5 @@
 import Base
+import Cluster
 import EventLoops
 
 /// Where a node keeps its data, and how its disks are used.
@@ -62,6 +63,7 @@ package final class NodeStore: RangeSource, Sendable {
     private let requests = AtomicCells(count: 1)
     /// 1 while the node considers its disk full, and otherwise 0.
     private let diskFull = AtomicCells(count: 1)
+    private let sharedMetrics = Guarded(StoreMetrics())
 
     /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
     /// `initial` provides the ranges that a new node starts with. They are on disk before this
@@ -245,6 +247,23 @@ package final class NodeStore: RangeSource, Sendable {
     package var excessLog: LogWriter.Status? {
         let status = log.status
         return status.byteCount > options.logBytesMax ? status : nil
+    }
+
+    /// Any thread may read this.
+    package var metrics: StoreMetrics { sharedMetrics.withLock { $0 } }
+
+    /// Publishes the cluster loop's metrics. A reader thread adds RocksDB's, because that may block.
+    func updateMetrics(_ consensus: ConsensusMetrics, lag: [RangeID: UInt64], links: LinkCounters?)
+    {
+        sharedMetrics.withLock { metrics in
+            metrics.consensus = consensus
+            metrics.replicationLag = lag
+            metrics.links = links
+        }
+        _ = reader.run { [state, sharedMetrics] _ in
+            let rocks = state.metrics
+            sharedMetrics.withLock { $0.rocks = rocks }
+        }
     }
 
     /// Flushes the queued writes and releases the directory. Call it after the loops have exited.

@@ -55,6 +55,19 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
+    var metrics: RocksMetrics {
+        func property(_ name: String) -> UInt64 {
+            var value: UInt64 = 0
+            return rocksdb_property_int(database, "rocksdb." + name, &value) == 0 ? value : 0
+        }
+        return RocksMetrics(
+            fileBytes: property("total-sst-files-size"),
+            pendingCompactionBytes: property("estimate-pending-compaction-bytes"),
+            runningCompactions: property("num-running-compactions"),
+            blockCacheBytes: property("block-cache-usage"),
+            backgroundErrors: property("background-errors"))
+    }
+
     // MARK: Reading
 
     package func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?] {

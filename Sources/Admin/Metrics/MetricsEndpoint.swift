@@ -1,0 +1,61 @@
+import Base
+import Broker
+
+/// Serves this node's metrics in the Prometheus text format, and the cluster's as JSON.
+enum MetricsEndpoint {
+    static let routes = [
+        Route("GET", "/metrics", role: .viewer, scope: .cluster, metrics),
+        Route("GET", "/api/v1/cluster/metrics", role: .viewer, scope: .cluster, cluster),
+    ]
+
+    static let contentType = "text/plain; version=0.0.4; charset=utf-8"
+
+    static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        var snapshots: [MetricsSnapshot] = []
+        var silent = 0
+        for (address, response) in await request.client.queryAll(.snapshot) {
+            var reported: MetricsSnapshot?
+            if case .snapshot(let fresh) = response { reported = fresh } else { silent += 1 }
+            if let last = request.admin.snapshot(of: address.worker, reported: reported) {
+                snapshots.append(last)
+            }
+        }
+        let node = NodeMetrics(loops: snapshots)
+        var page = MetricsPage()
+        page.addProcess(request.admin, silentLoops: silent, connections: node[.connectionsOpen])
+        page.addLoops(node)
+        page.addListeners(node)
+        page.addRanges(node)
+        page.addTenants(request.admin.tenantLabels.limit(node.tenants))
+        return .text(page.text, contentType: contentType)
+    }
+
+    static func cluster(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let client = request.client
+        guard case .nodes(let members) = try await client.queryOrThrow(.nodes) else {
+            throw Problem(.unavailable)
+        }
+        let metrics = try await client.map(members) { member throws(Problem) in
+            member.isReachable ? try await collect(from: member.node, client) : nil
+        }
+        return .json(ClusterMetricsBody(members: members, metrics: metrics))
+    }
+
+    /// Returns nil unless every loop of the node responds, because a partial sum would look like a
+    /// restart. The first loop says how many there are.
+    private static func collect(
+        from node: NodeID, _ client: AdminClient
+    ) async throws(Problem) -> NodeMetrics? {
+        @Sendable func snapshot(of loop: UInt16) async -> MetricsSnapshot? {
+            let address = WorkerAddress(node: node, worker: WorkerIndex(loop))
+            let response = await client.ask(.snapshot, .address(address), within: client.healthTime)
+            if case .snapshot(let snapshot) = response { return snapshot }
+            return nil
+        }
+        guard let first = await snapshot(of: 0) else { return nil }
+        let count = max(UInt16(clamping: first[.loops]), 1)
+        let others = try await client.map(Array(1..<count)) { await snapshot(of: $0) }
+        return others.contains(nil) ? nil : NodeMetrics(loops: [first] + others.compactMap { $0 })
+    }
+}

@@ -1,0 +1,55 @@
+import Base
+import Broker
+import KV
+
+/// The metrics of one node, merged from the snapshots of its loops.
+struct NodeMetrics: Sendable {
+    private static let common = Set(MetricTable.rows.filter { $0.kind == .common }.map(\.metric))
+
+    let loops: [MetricsSnapshot]
+
+    subscript(metric: MetricID) -> UInt64 {
+        let values = loops.map { $0[metric] }
+        return Self.common.contains(metric) ? values.max() ?? 0 : values.reduce(0, &+)
+    }
+
+    subscript(latency id: LatencyID) -> LatencyHistogram {
+        loops.reduce(into: LatencyHistogram()) { $0.merge($1[latency: id]) }
+    }
+
+    /// Sorted by name.
+    var tenants: [MetricsSnapshot.Tenant] {
+        var tenants: [String: MetricsSnapshot.Tenant] = [:]
+        for tenant in loops.flatMap(\.tenants) {
+            var merged = tenants[tenant.name] ?? MetricsSnapshot.Tenant(name: tenant.name)
+            // Every loop reports the gauges of the whole node, so they are not summed.
+            let connections = max(merged.connections, tenant.connections)
+            merged.add(tenant)
+            merged.connections = connections
+            merged.quotas = tenant.quotas
+            tenants[tenant.name] = merged
+        }
+        return tenants.values.sorted { $0.name < $1.name }
+    }
+
+    /// Sorted by name.
+    var listeners: [MetricsSnapshot.Listener] {
+        let pairs = loops.flatMap(\.listeners).map { ($0.name, $0) }
+        let merged = Dictionary(pairs) { first, second in
+            var sum = first
+            sum.connections &+= second.connections
+            sum.bytesIn &+= second.bytesIn
+            sum.bytesOut &+= second.bytesOut
+            return sum
+        }
+        return merged.values.sorted { $0.name < $1.name }
+    }
+
+    /// One replica for each range, sorted: the one that has applied the most. A node may report two
+    /// while a replica moves between its loops.
+    var replicas: [MetricsSnapshot.Replica] {
+        let pairs = loops.flatMap(\.replicas).map { ($0.range, $0) }
+        let newest = Dictionary(pairs) { $0.logIndex >= $1.logIndex ? $0 : $1 }
+        return newest.values.sorted { $0.range < $1.range }
+    }
+}
