@@ -47,10 +47,10 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	.build-lint/bin/pip install --quiet --disable-pip-version-check --requirement $<
 	touch $@
 
-docs: deps ## regenerate Docs/CONFORMANCE.md and Docs/CONFIGURATION.md
+docs: deps ## regenerate Docs/CONFORMANCE.md, Docs/CONFIGURATION.md and Docs/MONITORING.md
 	APUS_CORE=1 $(SWIFT) build -c release --build-tests --build-path .build-core
 	APUS_WRITE_DOCS=1 $(CORE) test -c release --skip-build --build-path .build-core \
-		--filter 'Tidy|OptionTests'
+		--filter 'Tidy|OptionTests|MonitoringPageTests'
 
 deps: ## install missing system packages
 	@Packaging/install-deps.sh
@@ -116,6 +116,12 @@ console-test: ## drive the web console with Chromium against three nodes [SCREEN
 	$(SWIFT) build -c release --product apus
 	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/EndToEnd /usr/bin/python3 -B -m unittest \
 		discover --start-directory Tests/Console
+
+.PHONY: monitoring
+monitoring: ## check /metrics, the alerts and the dashboard with promtool and Prometheus
+	Packaging/install-deps.sh --monitoring
+	$(SWIFT) build -c release --product apus
+	python3 -B Tests/Monitoring/check_monitoring.py
 
 .PHONY: callback-latency
 callback-latency: deps ## compare established clients' latency with a hanging callback and without

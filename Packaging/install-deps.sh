@@ -7,6 +7,7 @@
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
+#   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
 #   Packaging/install-deps.sh --deb      also what `make deb` needs
 #   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs, except Helm
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
@@ -46,6 +47,12 @@ fi
 
 if [ "${1:-}" = "--mosquitto" ]; then
     PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
+fi
+
+if [ "${1:-}" = "--monitoring" ]; then
+    need_command prometheus prometheus
+    need_command promtool promtool
+    need_command openssl openssl
 fi
 
 if [ "${1:-}" = "--examples" ]; then

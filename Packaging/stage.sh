@@ -38,6 +38,7 @@ sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
 install -m 644 "$repository"/{README.md,CHANGELOG.md,LICENSE} "$share/doc/apus"
 install -m 644 "$repository"/Docs/*.md "$share/doc/apus/Docs"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
+install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 
 {
     echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception), which"

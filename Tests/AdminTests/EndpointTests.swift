@@ -64,7 +64,9 @@ struct EndpointTests {
                 kinds[String(words[2])] = String(words[3])
             } else if !line.hasPrefix("#") {
                 let name = words[0].split(separator: "{")[0]
-                let kind = try #require(kinds[String(name)], "\(line) has no type")
+                let stem = name.split(separator: "_").dropLast().joined(separator: "_")
+                let histogram = kinds[stem] == "histogram" ? kinds[stem] : nil
+                let kind = try #require(kinds[String(name)] ?? histogram, "\(line) has no type")
                 #expect((kind == "counter") == name.hasSuffix("_total"), "\(line)")
                 #expect(name.hasPrefix("apus_"))
                 let value: Double = try #require(Double(String(words[1])), "\(line)")

@@ -108,6 +108,8 @@ struct NodeRequestFormatTests {
         var tenant = MetricsSnapshot.Tenant(name: "default")
         tenant.events = [1: 2, 3: 4]
         tenant.drops = [5: 6]
+        tenant.bytesIn = 7
+        snapshot[latency: .fsync].record(nanoseconds: 300_000)
         snapshot.tenants = [tenant]
         var health = WorkerHealth(worker: WorkerIndex(0))
         health.isDraining = true

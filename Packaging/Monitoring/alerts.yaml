@@ -1,0 +1,147 @@
+# Prometheus alert rules for Apus. They assume one scrape job for each cluster.
+# Adapt the latency thresholds to your disks and network.
+groups:
+  - name: apus-availability
+    rules:
+      - alert: ApusScrapeFailing
+        expr: up == 0 and on (job, instance) max_over_time(apus_build_info[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to scrapes."
+          action: Check that the process runs and that the API key is valid.
+      - alert: ApusNodeUnreachable
+        expr: max by (job) (apus_cluster_nodes_unreachable) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node of {{ $labels.job }} is unreachable."
+          action: Find it with `apus ctl cluster status`. Restart it, or evict it if it is lost.
+      - alert: ApusRangeWithoutLeader
+        expr: apus_ranges_without_leader > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader for some ranges."
+          action: Restore a majority of the nodes. /readyz names the ranges.
+      - alert: ApusNoFailureTolerated
+        expr: apus_cluster_tolerated_failures == 0 and apus_cluster_nodes >= 3
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that one more failure would lose a quorum."
+          action: Bring back the missing node, or add one.
+      - alert: ApusReplicaLagging
+        # Without `instance`, so that a change of leader does not restart the alert.
+        expr: max by (job, store, range) (apus_range_lag_entries) > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica of {{ $labels.store }} range {{ $labels.range }} is far behind."
+          action: Look for a node that is down, or has a slow disk or link.
+
+  - name: apus-messages
+    rules:
+      - alert: ApusMessagesDropped
+        # A series appears with its first drop, which `increase` does not see. The second part does.
+        expr: |
+          increase(apus_messages_dropped_total{reason=~"overflow|queueBudget|diskFull|storeError|memoryPressure|loopLate|mailboxFull|slowConsumer|resourceExhausted"}[5m]) > 0
+          or (
+            (
+              apus_messages_dropped_total{reason=~"overflow|queueBudget|diskFull|storeError|memoryPressure|loopLate|mailboxFull|slowConsumer|resourceExhausted"}
+              unless apus_messages_dropped_total offset 5m
+            )
+            and on (job, instance) apus_build_info offset 5m
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} dropped messages of {{ $labels.tenant }}: {{ $labels.reason }}."
+          action: The log names the clients and the setting that applies.
+      - alert: ApusClientsShed
+        expr: increase(apus_connects_shed_total[5m]) + increase(apus_clients_shed_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refused or disconnected clients because of overload."
+          action: Raise the node's limits, or add nodes.
+      - alert: ApusSlowAcknowledgements
+        expr: histogram_quantile(0.99, rate(apus_puback_duration_seconds_bucket[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} takes more than 1 s for 1% of its PUBACKs."
+          action: Look for slow subscribers that cause backpressure, and at the fsync latency.
+      - alert: ApusQuotaNearlyUsed
+        expr: max by (job, tenant, quota) (apus_tenant_quota_used / apus_tenant_quota_limit) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.tenant }} uses more than 90% of {{ $labels.quota }}."
+          action: Raise the quota with `apus ctl tenants set`, or reduce the use.
+      - alert: ApusWebhookEventsDiscarded
+        expr: increase(apus_webhook_events_discarded_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} discarded events for a webhook."
+          action: Check the webhook's receiver.
+
+  - name: apus-resources
+    rules:
+      - alert: ApusDiskLow
+        expr: apus_disk_free_bytes / apus_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data disk of {{ $labels.instance }} is more than 90% full."
+          action: Enlarge the disk, or delete sessions with long queues.
+      - alert: ApusDiskFull
+        expr: apus_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has less free space than limits.diskReserve."
+          action: Free space now. The node refuses messages that it would have to store.
+      - alert: ApusSlowDisk
+        expr: histogram_quantile(0.99, rate(apus_fsync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "1% of the fsyncs of {{ $labels.instance }} take more than 250 ms."
+          action: Look for other load on the disk, or use a faster one.
+      - alert: ApusStorageErrors
+        expr: apus_rocksdb_errors_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "RocksDB on {{ $labels.instance }} has reported errors."
+          action: Check the disk and the kernel log, and then restart the node.
+      - alert: ApusMemoryHigh
+        expr: apus_memory_used_bytes / (apus_memory_limit_bytes > 0) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80% of limits.memory."
+          action: apus_memory_bytes shows the owners. Raise the limit, or add nodes.
+      - alert: ApusLoopsBusy
+        expr: rate(apus_loop_turn_duration_seconds_sum[5m]) / apus_loops > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The loops of {{ $labels.instance }} are busy more than 90% of the time."
+          action: Add cores or nodes.
+      - alert: ApusDescriptorsLow
+        expr: apus_process_open_fds / apus_process_max_fds > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90% of its file descriptors."
+          action: Raise the limit, with LimitNOFILE under systemd.
+      - alert: ApusCertificateExpiring
+        expr: apus_certificate_expiry_timestamp_seconds{kind="certificate"} - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.path }} on {{ $labels.instance }} is valid for less than 14 days."
+          action: Renew the certificate and reload.
+      - alert: ApusRevocationListExpiring
+        expr: apus_certificate_expiry_timestamp_seconds{kind="CRL"} - time() < 12 * 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.path }} on {{ $labels.instance }} is valid for less than 12 hours."
+          action: Replace the CRL and reload.

@@ -1,0 +1,54 @@
+import Broker
+import Foundation
+import Policy
+import Testing
+
+/// Generates the reference part of Docs/MONITORING.md, which follows `marker`.
+@Suite("The monitoring page")
+struct MonitoringPageTests {
+    private static let marker = "<!-- `make docs` generates the rest of this page. -->\n"
+
+    private static func table(_ title: String, _ head: [String], _ rows: [[String]]) -> String {
+        let lines = ([head, head.map { _ in "---" }] + rows).map {
+            "| " + $0.joined(separator: " | ") + " |\n"
+        }
+        return "\n\(title)\n\n" + lines.joined()
+    }
+
+    private static func code(_ names: [String]) -> String {
+        names.map { "`\($0)`" }.joined(separator: ", ")
+    }
+
+    private static var reference: String {
+        var text = "\n## Metrics\n"
+        for (title, families) in MetricFamily.sections {
+            let rows = families.map { family -> [String] in
+                ["`apus_\(family.name)`", family.kind.rawValue, code(family.labels), family.help]
+            }
+            text += table("### \(title)", ["Metric", "Type", "Labels", "Meaning"], rows)
+        }
+        let owners = MetricTable.memoryRows.map { ["`\($0.name)`", $0.help] }
+        text += table("## Memory owners", ["`owner`", "Memory"], owners)
+        let reasons = DropReason.allCases.map { ["`\($0.name)`", $0.cause.text] }
+        text += table("## Drop reasons", ["`reason`", "Usual cause"], reasons)
+        let events = EventTable.rows.map { row -> [String] in
+            let level = row.isPerMessage ? "only in debug mode" : "\(row.level)"
+            return ["`\(row.name)`", row.group.rawValue, level]
+        }
+        return text + table("## Events", ["`event`", "Group", "Logged at level"], events)
+    }
+
+    @Test("Docs/MONITORING.md matches the tables of metrics and events")
+    func page() throws {
+        let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+            .appendingPathComponent("../../../Docs/MONITORING.md").standardizedFileURL
+        let page = try String(contentsOf: url, encoding: .utf8)
+        let end = try #require(page.range(of: Self.marker)).upperBound
+        let expected = String(page[..<end]) + Self.reference
+        if ProcessInfo.processInfo.environment["APUS_WRITE_DOCS"] == "1" {
+            return try Data(expected.utf8).write(to: url)
+        }
+        let isCurrent = page == expected
+        #expect(isCurrent, "run: make docs")
+    }
+}
