@@ -6,6 +6,7 @@ import shutil
 
 from harness import wait_until
 from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 
@@ -55,7 +56,15 @@ class Browser:
         return wait_until(lambda: self.run(script, label), f"there is a control {label!r}", 30)
 
     def click(self, label):
-        self.control(label).click()
+        def attempt():
+            try:
+                self.control(label).click()
+            except StaleElementReferenceException:
+                # A live page has redrawn the control.
+                return False
+            return True
+
+        wait_until(attempt, f"{label!r} is clicked")
 
     def field(self, name):
         script = f"return {SCOPE}.querySelector(`[name='${{arguments[0]}}']`)"

@@ -87,6 +87,7 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("All 3 nodes are reachable")
         for pattern in [r"Messages in\s+[1-9]", r"Messages out\s+[1-9]", r"Clients\s+6\d", r"PUBACK p99\s*[\d.]+ .?s"]:
             wait_until(lambda pattern=pattern: re.search(pattern, browser.text("main")), pattern)
+        browser.expect("too large", ".legend")
         self.assertNotIn("–", browser.text(".tile"))
         self.assertEqual(browser.count("canvas"), 6)
         browser.screenshot("overview")
@@ -108,10 +109,8 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("Led by mqtt-")
         wait_until(lambda: browser.count(".range") == len(self.node.api("GET", "/cluster/ranges").json["ranges"]))
         browser.screenshot("cluster")
-        # The page redraws itself, so find the button and click it in one step.
-        script = "const button = document.querySelector(arguments[0]); button?.click(); return Boolean(button)"
         for label, is_paused in [("Pause", True), ("Resume", False)]:
-            wait_until(lambda label=label: browser.run(script, f"[aria-label='{label} the balancer']"))
+            browser.click(f"{label} the balancer")
             wait_until(lambda wanted=is_paused: self.node.api("GET", "/cluster/balancer").json["isPaused"] == wanted)
 
     def test_clients_are_paged_and_markup_in_a_client_stays_text(self):
@@ -228,6 +227,8 @@ class ClusterConsoleTests(ConsoleTest):
         browser.fill(client="dashboard", topic="plant/lyon/line-01/temprature" + Keys.ENTER)
         browser.expect("Not delivered")
         browser.expect("plant/+/+/temperature")
+        browser.fill(client="display", topic="plant/porto/line-01/temperature" + Keys.ENTER)
+        browser.expect("too large", "table")
         browser.screenshot("why")
 
     def test_trace_shows_packets_from_another_node(self):
@@ -280,6 +281,32 @@ class ClusterConsoleTests(ConsoleTest):
         self.assertFalse(browser.field("tenant").is_enabled())
         self.open("Bans").expect("No ban is stored")
         self.assertEqual(browser.count("[role=alert]"), 0)
+
+
+class FailingClusterConsoleTests(ConsoleTest):
+    node_count = 3
+
+    def test_the_pages_follow_a_drain_a_failure_and_the_loss_of_the_majority(self):
+        self.load(self.node)
+        browser = self.open("Nodes and ranges")
+        browser.click("Drain")
+        browser.click("Drain")
+        browser.expect("drained", ".badge")
+        browser.click("Undrain")
+        browser.click("Undrain")
+        wait_until(lambda: "drained" not in browser.text(".badge"))
+        wait_until(
+            lambda: browser.count("tbody tr") == len(self.node.api("GET", "/cluster/balancer").json["decisions"]))
+        self.nodes[2].kill()
+        browser.expect("1 of 3 nodes cannot be reached")
+        browser.expect("2 of 3 up")
+        browser.resize(1440, 1500)
+        browser.screenshot("cluster-degraded")
+        self.nodes[1].kill()
+        browser.expect("This node has no majority")
+        browser.expect("No leader")
+        self.open("Overview").expect("This is incomplete")
+        browser.screenshot("overview-no-majority")
 
 
 class DefaultNodeConsoleTests(ConsoleTest):

@@ -11,7 +11,10 @@ ROUND_SECONDS = 0.25
 
 
 class Traffic:
-    """Sensors publish readings on all nodes. A dashboard and a shared group receive them."""
+    """Sensors publish readings on all nodes. A dashboard and a shared group receive them.
+
+    The readings are too large for the client `display`, so there are always drops.
+    """
 
     def __init__(self, nodes):
         self._sensors = [nodes[n % len(nodes)].connect(f"sensor-{n:03}") for n in range(SENSORS)]
@@ -19,6 +22,8 @@ class Traffic:
         filters = ["plant/+/+/temperature", "$share/etl/plant/#", "$share/etl/plant/#"]
         for reader, topic_filter in zip(self._readers, filters, strict=True):
             assert reader.subscribe(topic_filter) == 1
+        self._readers.append(nodes[0].connect("display", maximum_packet_size=48))
+        assert self._readers[-1].subscribe("plant/porto/+/temperature", qos=0) == 0
         for number, sensor in enumerate(self._sensors):
             sensor.publish(self._topic(number, "status"), json.dumps({"state": "running"}), retain=True)
         self._stopped, self._failure = threading.Event(), None

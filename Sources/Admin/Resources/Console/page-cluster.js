@@ -11,6 +11,9 @@ import { table } from "./table.js";
 import { confirmChange } from "./toast.js";
 import { badge, card, facts, grid, meter, mono, muted, row } from "./widgets.js";
 
+/** In operations per second. Without it, the busiest range of an idle cluster would look hot. */
+const fullShadeLoadMin = 100;
+
 const stores = {
   dist: "Subscriptions", inbox: "Sessions and queues", retain: "Retained messages",
   system: "Membership and configuration",
@@ -34,7 +37,7 @@ export function clusterPage({ signal }) {
  * @param {LoopLoad[]} allLoops
  */
 function nodeCard(node, index, allLoops) {
-  const loops = allLoops.filter((loop) => loop.node === node.id);
+  const loops = allLoops.filter((loop) => loop.node === node.id && node.isReachable);
   const busiest = Math.max(...loops.map((loop) => loop.utilizationPercent));
   const actions = [nodeState(node), drainButton(node)];
   return card({ title: [dot(index), nodeName(node.id)], actions },
@@ -71,7 +74,7 @@ function drainButton(node) {
  * @param {ClusterNode[]} nodes
  */
 function rangeMap(ranges, nodes) {
-  const highestLoad = Math.max(1, ...ranges.map((range) => range.load ?? 0));
+  const highestLoad = Math.max(fullShadeLoadMin, ...ranges.map((range) => range.load ?? 0));
 
   /** @param {KeyRange} range */
   function voters(range) {

@@ -11,6 +11,8 @@ import { TraceView } from "./trace-view.js";
 import { card, grid, mono, muted, notice, stack } from "./widgets.js";
 
 const watchSeconds = 600;
+/** The highest rate of a trace. Deliveries and acknowledgements count towards it too. */
+const recordsPerSecond = 1000;
 
 /** @type {Column<TraceRecord>[]} */
 const columns = [
@@ -31,7 +33,7 @@ export function messagesPage(context) {
 
   /** @param {Values} values */
   async function watch({ filter }) {
-    await view.start({ topic: filter, seconds: watchSeconds, payloads: true });
+    await view.start({ topic: filter, seconds: watchSeconds, rate: recordsPerSecond, payloads: true });
     watched = filter;
   }
 

@@ -66,7 +66,7 @@ function explanation({ verdict, summary, findings, drops, unreachableNodes }) {
   return [
     notice(tone, el("h2", {}, title), summary),
     unreachableNotice(unreachableNodes),
-    card({ title: "The way of a message" }, table(findingColumns, findings, "No findings.")),
+    card({ title: "Findings" }, table(findingColumns, findings, "No findings.")),
     card({ title: "Recent drops" }, table(dropColumns, drops, "Nothing was dropped recently.")),
   ];
 }
