@@ -146,9 +146,11 @@ struct PlacementTests {
 
     @Test("naming the zone of a single node moves nothing")
     func firstZone() {
-        let model = PlacementModel(nodes: 6, ranges: 12)
+        let model = PlacementModel(nodes: 9, ranges: 18)
+        #expect(model.converge())
+        let (copied, votes) = (model.copied, model.votes)
         model.apply(.setZone(model.registry.alive[0], "a"))
-        #expect(model.converge() && model.copied == 0)
+        #expect(model.converge() && model.copied == copied && model.votes == votes)
     }
 
     @Test("joining nodes get their share of the votes where every node has a replica")
