@@ -87,7 +87,7 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("All 3 nodes are reachable")
         for pattern in [r"Messages in\s+[1-9]", r"Messages out\s+[1-9]", r"Clients\s+6\d", r"PUBACK p99\s*[\d.]+ .?s"]:
             wait_until(lambda pattern=pattern: re.search(pattern, browser.text("main")), pattern)
-        browser.expect("too large", ".legend")
+        browser.expect("oversize", ".legend")
         self.assertNotIn("–", browser.text(".tile"))
         self.assertEqual(browser.count("canvas"), 6)
         browser.screenshot("overview")
@@ -228,7 +228,7 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("Not delivered")
         browser.expect("plant/+/+/temperature")
         browser.fill(client="display", topic="plant/porto/line-01/temperature" + Keys.ENTER)
-        browser.expect("too large", "table")
+        browser.expect("oversize", "table")
         browser.screenshot("why")
 
     def test_trace_shows_packets_from_another_node(self):

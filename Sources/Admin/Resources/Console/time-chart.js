@@ -107,7 +107,7 @@ function chartOptions({ format, leastMaximum }, min, max) {
       x: {
         type: "linear", min, max, afterBuildTicks: placeTicks,
         grid: { display: false, drawBorder: false },
-        ticks: { ...ticks, callback: time, align: "inner" },
+        ticks: { ...ticks, callback: time },
       },
       y: {
         beginAtZero: true, suggestedMax: leastMaximum,
