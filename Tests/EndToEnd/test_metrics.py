@@ -118,3 +118,18 @@ class MetricsTests(harness.ClusterTest):
         harness.wait_until(lambda: any(
             value > 0 for node in self.nodes[:2] for name, value in node.metrics().items()
             if name.startswith("apus_range_lag_entries")), "a leader reports lag")
+
+
+class TenantLabelTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        return {"loops": 2, "storage": "memory"}
+
+    def test_tenants_beyond_the_limit_are_summed_under_an_empty_name(self):
+        for number in range(1050):
+            self.assertEqual(self.node.login("client", user=f"t{number}/user"), 0)
+        metrics = self.node.metrics()
+        labels = [name for name in metrics if name.startswith("apus_tenant_connections{")]
+        self.assertEqual(len(labels), 1001)
+        self.assertIn('apus_tenant_connections{tenant=""}', labels)
+        self.assertEqual(sum(value for name, value in metrics.items() if '"CLIENT_CONNECTED"' in name), 1050)

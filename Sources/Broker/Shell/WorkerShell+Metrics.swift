@@ -34,7 +34,7 @@ extension WorkerShell {
 
     private func fillLog(_ log: LogWriter, _ snapshot: inout MetricsSnapshot) {
         snapshot[latency: .fsync] = log.syncLatency
-        snapshot[.logBytes] = UInt64(clamping: log.status.byteCount)
+        snapshot[.logBytes] = log.byteCount
         snapshot[.logBytesWritten] = log.metrics.bytes
         snapshot[.logQueueBytes] = UInt64(clamping: log.waitingBytes)
     }

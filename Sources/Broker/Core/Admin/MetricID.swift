@@ -256,7 +256,7 @@ package enum MetricTable {
             .diskFull, "disk_full", .common, "1 while free space is below limits.diskReserve."),
         MetricDescriptor(
             .logBytes, "log_size_bytes", .gauge,
-            "Size of the log when a segment was last added or removed."),
+            "Size of the log on disk."),
         MetricDescriptor(
             .logBytesWritten, "log_written_bytes", .counter, "Bytes appended to the log."),
         MetricDescriptor(

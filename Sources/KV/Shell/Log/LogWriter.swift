@@ -49,6 +49,7 @@ package final class LogWriter: @unchecked Sendable {
     private let queue = Guarded<Queue>(Queue())
     private let sharedStatus = Guarded<Status>(Status())
     private let syncTimes = Guarded(LatencyHistogram())
+    private let currentSize = AtomicCells(count: 1)
     private let thread = BlockingPool(threadCount: 1, queueLimit: 2)
     package let metrics = LogMetrics()
 
@@ -76,6 +77,8 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     package var status: Status { sharedStatus.withLock { $0 } }
+    /// The size of the log in bytes. `status` changes only when segments are added or removed.
+    package var byteCount: UInt64 { currentSize.load(0) }
     package var syncLatency: LatencyHistogram { syncTimes.withLock { $0 } }
     /// The bytes of the batches that have been submitted but not started.
     package var waitingBytes: Int { queue.withLock { $0.byteCount } }
@@ -157,6 +160,7 @@ package final class LogWriter: @unchecked Sendable {
     private func write(_ group: [Waiting]) throws(StoreError) {
         try log.append(group.map(\.batch))
         metrics.recordGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
+        currentSize.publish(0, UInt64(log.byteCount))
         complete(group, isDurable: false)
         if group.contains(where: \.isDurable) {
             let start = now()
@@ -188,6 +192,7 @@ package final class LogWriter: @unchecked Sendable {
             segmentCount: log.segmentCount, byteCount: log.byteCount,
             pinningRanges: log.rangesPinningOldest)
         sharedStatus.withLock { $0 = status }
+        currentSize.publish(0, UInt64(status.byteCount))
     }
 }
 

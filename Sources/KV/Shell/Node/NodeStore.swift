@@ -252,7 +252,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// Any thread may read this.
     package var metrics: StoreMetrics { sharedMetrics.withLock { $0 } }
 
-    /// Publishes the cluster loop's metrics. A reader thread adds RocksDB's, because that may block.
+    /// Publishes the cluster loop's metrics. A reader thread adds RocksDB's, which may block.
     func updateMetrics(_ consensus: ConsensusMetrics, lag: [RangeID: UInt64], links: LinkCounters?)
     {
         sharedMetrics.withLock { metrics in
