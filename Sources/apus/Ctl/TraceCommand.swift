@@ -1,8 +1,11 @@
 import Admin
 import ArgumentParser
 import Foundation
+import NIOCore
+import NIOPosix
 
-/// `apus ctl trace`: starts a trace and prints its records until it ends.
+/// `apus ctl trace`: starts a trace and prints its records until it ends. If the command is
+/// interrupted, the nodes remove the trace because it is no longer read.
 struct TraceCommand: CtlSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "trace",
@@ -12,7 +15,7 @@ struct TraceCommand: CtlSubcommand {
             or with Ctrl-C. With --json, each line is one record.
             """)
 
-    private static let pollInterval = DispatchTimeInterval.milliseconds(250)
+    private static let pollInterval = TimeAmount.milliseconds(250)
     private static let timeFormat = Date.ISO8601FormatStyle(includingFractionalSeconds: true)
 
     @Option(help: "Only this client ID.") var client: String?
@@ -49,24 +52,17 @@ struct TraceCommand: CtlSubcommand {
             ]))
         let path = tenant.add(to: APIPath("traces", started.cell("id")))
         defer { _ = try? api.send(.DELETE, path) }
-        let interrupted = DispatchSemaphore(value: 0)
-        let source = DispatchSource.makeSignalSource(signal: SIGINT, queue: .global())
-        source.setEventHandler { interrupted.signal() }
-        signal(SIGINT, SIG_IGN)
-        source.activate()
-        defer { source.cancel() }
         Terminal.printError("Tracing for \(started.cell("seconds")) s. Press Ctrl-C to stop.")
-        let count = try stream(api, path, until: interrupted)
+        let count = try stream(api, path)
         return CtlReport(json: .null, text: "The trace has ended after \(count) records.")
     }
 
     /// Prints records until the trace ends, and returns their number.
-    private func stream(
-        _ api: APIClient, _ path: APIPath, until interrupted: DispatchSemaphore
-    ) throws(CtlError) -> Int {
+    private func stream(_ api: APIClient, _ path: APIPath) throws(CtlError) -> Int {
         var (count, missing) = (0, "-")
         while true {
-            let isLast = interrupted.wait(timeout: .now() + Self.pollInterval) == .success
+            let loop = MultiThreadedEventLoopGroup.singleton.any()
+            try? loop.scheduleTask(in: Self.pollInterval) {}.futureResult.wait()
             let batch = try api.send(.GET, path)
             let records = try batch.items("records")
             var lines: [UInt8] = []
@@ -89,7 +85,7 @@ struct TraceCommand: CtlSubcommand {
                 Terminal.printError("warning: no records from node \(nodes)")
             }
             missing = nodes
-            if isLast || batch["finished"] == .flag(true) { return count }
+            if batch["finished"] == .flag(true) { return count }
         }
     }
 

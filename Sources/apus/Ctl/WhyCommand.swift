@@ -27,12 +27,8 @@ struct WhyCommand: CtlSubcommand {
         let drops = try response.items("drops")
         lines += ["", drops.isEmpty ? "No recent drops." : "Recent drops, newest first:"]
         lines += drops.map { "  \($0.cell("lastAt"))  \($0.cell("reason"))  \($0.cell("text"))" }
-        let notes =
-            try response.items("unreachableNodes").isEmpty
-            ? []
-            : [
-                "warning: no response from node \(response.cell("unreachableNodes")); drops may be missing"
-            ]
+        let nodes = response.cell("unreachableNodes")
+        let notes = nodes == "-" ? [] : ["warning: the drops of node \(nodes) are missing"]
         return CtlReport(json: response, text: lines.joined(separator: "\n"), notes: notes)
     }
 }

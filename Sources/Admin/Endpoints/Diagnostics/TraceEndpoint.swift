@@ -58,7 +58,7 @@ enum TraceEndpoint {
     }
 
     static func start(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        let name = try name(.random(in: .min ... .max), request)
+        let name = try name(SecureRandom.uint64(), request)
         let options = try options(try request.decode(StartBody.self))
         if options.hasPayloads { try request.caller.require(role: .operator) }
         let responses = try await request.client.askEveryWorker(.startTrace(name, options))

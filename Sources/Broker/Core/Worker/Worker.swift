@@ -22,8 +22,8 @@ import Retain
 /// The components below own the state, and the extensions of `Worker` carry the control flow
 /// between them. A component never calls the worker; it returns a value that the worker acts on.
 /// A closure passed to a component must not use that component. Release builds do not check
-/// exclusive access, so only debug builds catch a violation. `AdminHandler` is the one exception
-/// that calls back. New state belongs in a component.
+/// exclusive access, so only debug builds catch a violation. Only `AdminHandler` and `Tracer`
+/// call back. New state belongs in a component.
 ///
 /// Confined to one loop, or to the simulator. Bounded by `WorkerLimits`, by the tenants' settings
 /// and by the limits of its components.

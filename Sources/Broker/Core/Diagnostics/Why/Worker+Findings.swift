@@ -159,11 +159,8 @@ extension Worker {
             guard isBehind else { return [disk] }
             let isDropped = unread > WorkerLimits.outputQoS0Max + outputAllowance(session)
             let text = isDropped ? "reads so slowly that QoS 0 is dropped" : "is behind"
-            return [
-                disk,
-                Finding(
-                    "slowConsumer", isDropped ? .prevents : .delays, "The client \(text): \(state)"),
-            ]
+            let effect: Finding.Effect = isDropped ? .prevents : .delays
+            return [disk, Finding("slowConsumer", effect, "The client \(text): \(state)")]
         }
         let messages = isStored ? check.storedMessages : session.pointee.windows.queue.count
         let bytes = isStored ? check.storedBytes : session.pointee.windows.queue.byteCount
