@@ -20,6 +20,7 @@ class TraceTests(harness.ClusterTest):
         cls.acme = cls.cluster.add_key("acme", "--role", "operator", "--tenant", "acme")
         users = "".join(f"{name}:{mosquitto_hash(SECRET)}\n" for name in ("ann", "acme/bob"))
         return {"admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2, "limits.loopLag": "1m",
+                "authentication.order": ["password"],
                 "authentication.passwordFile": cls.cluster.write("passwords", users)}
 
     def client(self, node, name, user="ann", **options):
@@ -96,12 +97,13 @@ class TraceTests(harness.ClusterTest):
         self.assertIn("user='bob'", records[1]["detail"])
         records = self.read(everything, "CLOSED", 2)
         self.assertEqual(self.packets(records), ["in CONNECT", "out CONNACK", "event CLOSED", *connection])
-        self.assertIn("wrong user name or password", records[2]["detail"])
+        self.assertIn("wrong password", records[2]["detail"])
         self.assertEqual(self.node.api("GET", everything, key=self.acme).status, 404)
 
     def test_viewer_gets_no_payloads(self):
-        self.assertEqual(self.node.api("POST", "/traces", {"topic": "#", "payloads": True}, key=self.viewer).status, 403)
-        self.assertEqual(self.node.api("GET", self.start(topic="#", payloads=True), key=self.viewer).status, 403)
+        body = {"topic": "#", "payloads": True}
+        self.assertEqual(self.node.api("POST", "/traces", body, key=self.viewer).status, 403)
+        self.assertEqual(self.node.api("GET", self.start(**body), key=self.viewer).status, 403)
 
     def test_every_packet_is_shown_once_or_counted_as_skipped(self):
         client = self.client(0, "busy")
@@ -134,5 +136,6 @@ class TraceTests(harness.ClusterTest):
             client.publish("a", "\x1b[2J\n", qos=0)
             output, _ = process.communicate(timeout=harness.PATIENCE_SECONDS)
         self.assertEqual(process.returncode, 0)
-        self.assertRegex(output, r"^\S+\.\d{3}Z node=\d+ 127.0.0.1:\d+ 'lamp' in PUBLISH 'a' qos=0 bytes=5 payload='.*'\n$")
+        self.assertRegex(
+            output, r"^\S+\.\d{3}Z node=\S+ 127.0.0.1:\d+ 'lamp' in PUBLISH 'a' qos=0 bytes=5 payload='.*'\n$")
         self.assertNotIn("\x1b", output)

@@ -94,7 +94,8 @@ struct TraceCommand: CtlSubcommand {
         let seconds = (Double(record["time"]?.integer ?? 0) + 0.5) / 1_000
         var parts = [
             Date(timeIntervalSince1970: seconds).formatted(Self.timeFormat),
-            "node=" + record.cell("node"), record.cell("peer"), "'\(record.cell("clientID"))'",
+            "node=" + record.cell(record["nodeName"] == nil ? "node" : "nodeName"),
+            record.cell("peer"), "'\(record.cell("clientID"))'",
             record.cell("direction"), record.cell("type"),
         ]
         if record["topic"] != nil { parts.append("'\(record.cell("topic"))'") }

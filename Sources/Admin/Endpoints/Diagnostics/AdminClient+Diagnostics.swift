@@ -6,6 +6,7 @@ struct ClusterResponses: Sendable {
     var outcomes: [(node: NodeID, outcome: DiagnosticResponse.Outcome)] = []
     /// The nodes that are not down, and of which a worker did not respond.
     var unreachable: Set<UInt64> = []
+    var names: [NodeID: String] = [:]
 
     func contains(_ outcome: DiagnosticResponse.Outcome) -> Bool {
         outcomes.contains { $0.outcome == outcome }
@@ -22,6 +23,7 @@ extension AdminClient {
             throw Problem(.unavailable)
         }
         var responses = ClusterResponses()
+        for node in nodes where !node.name.isEmpty { responses.names[node.node] = node.name }
         var others: [WorkerAddress] = []
         func collect(_ address: WorkerAddress, _ response: DiagnosticResponse?) {
             if let response {

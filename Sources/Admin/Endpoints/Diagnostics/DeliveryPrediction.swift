@@ -2,12 +2,15 @@ import Base
 import Broker
 import Foundation
 import MQTT
+import NIOCore
 import Policy
 
 /// Follows an imagined message from its publisher to one receiver, and collects the findings.
 struct DeliveryPrediction {
     /// The most pages of shared groups that are searched for the members of one group.
     private static let groupPagesMax = 8
+    private static let attemptsMax = 10
+    private static let retryDelay = TimeAmount.milliseconds(100)
     private static let lookupTime = Duration.seconds(5)
 
     private let query: WhyQuery
@@ -26,13 +29,24 @@ struct DeliveryPrediction {
     /// A range without a quorum is a finding and not an error, because it is a reason for missing
     /// messages, and the recent drops can still be shown.
     mutating func run() async throws(Problem) {
-        do { try await predict() } catch {
-            guard error.code == "unavailable" || error.code == "unknown" else { throw error }
-            add(
-                "storeUnavailable", .mayPrevent,
-                "The session cannot be examined, because storage did not respond: it is overloaded "
-                    + "or has lost its quorum. See 'apus ctl cluster status'.")
+        for _ in 0..<Self.attemptsMax {
+            (findings, subscription) = ([], nil)
+            do { return try await predict() } catch {
+                if error.code == "unavailable" || error.code == "unknown" {
+                    return add(
+                        "storeUnavailable", .mayPrevent,
+                        "The session cannot be examined, because storage did not respond: it is "
+                            + "overloaded or has lost its quorum. See 'apus ctl cluster status'.")
+                }
+                guard error.code == "moved" else { throw error }
+            }
+            // A range learns of a closed connection a moment after its worker.
+            try? await client.eventLoop.scheduleTask(in: Self.retryDelay) {}.futureResult.get()
         }
+        add(
+            "connectionChanging", .mayPrevent,
+            "The connection has just ended or keeps changing, perhaps because two clients use the "
+                + "same ID. 'apus ctl trace' shows why connections end.")
     }
 
     private mutating func predict() async throws(Problem) {
@@ -46,7 +60,7 @@ struct DeliveryPrediction {
                     + "persistent session that would queue messages.")
             return try await searchOtherTenants(for: query.receiver)
         }
-        describe(session)
+        await describe(session)
         let match = SubscriptionMatch(try await subscriptions(of: session), topic: query.topic)
         try await follow(match, session)
     }
@@ -67,18 +81,26 @@ struct DeliveryPrediction {
         return nil
     }
 
-    private mutating func describe(_ session: AdminSession) {
+    private mutating func describe(_ session: AdminSession) async {
         let subject = "Client \(Self.quoted(session.clientID))"
         if let owner = session.owner {
             let kind = session.isStored ? "persistent" : "clean"
+            let node = await name(of: owner.address.node)
             return add(
                 "connected", .none,
-                "\(subject) is connected to node \(owner.address.node.rawValue) with a \(kind) "
-                    + "session.")
+                "\(subject) is connected to node \(node) with a \(kind) session.")
         }
         let end = Date(timeIntervalSince1970: Double(session.expiresAt / 1_000)).formatted(.iso8601)
         let expiry = session.expiresAt == 0 ? "does not expire" : "expires at \(end)"
         add("offline", .none, "\(subject) is offline. Its persistent session \(expiry).")
+    }
+
+    /// Returns the node's ID if it has no name.
+    private func name(of node: NodeID) async -> String {
+        guard case .nodes(let nodes) = await client.ask(.nodes, .any(0)),
+            let name = nodes.first(where: { $0.node == node })?.name, !name.isEmpty
+        else { return "\(node.rawValue)" }
+        return name
     }
 
     private mutating func checkPublisher(_ name: AdminSessionName) async throws(Problem) {

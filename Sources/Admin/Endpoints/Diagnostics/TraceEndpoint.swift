@@ -34,9 +34,10 @@ enum TraceEndpoint {
     private struct RecordBody: Encodable {
         let time, node: UInt64
         let direction, type, clientID, peer, detail: String
-        let topic, payload, payloadBase64: String?
+        let nodeName, topic, payload, payloadBase64: String?
 
-        init(_ record: TraceRecord, _ node: NodeID) {
+        init(_ record: TraceRecord, _ node: NodeID, name: String?) {
+            nodeName = name
             time = record.milliseconds
             self.node = node.rawValue
             direction =
@@ -83,7 +84,7 @@ enum TraceEndpoint {
                 missing.insert(node.rawValue)
                 continue
             }
-            body.records += batch.records.map { RecordBody($0, node) }
+            body.records += batch.records.map { RecordBody($0, node, name: responses.names[node]) }
             body.skipped += batch.skipped
             body.finished = body.finished && batch.isFinished
         }

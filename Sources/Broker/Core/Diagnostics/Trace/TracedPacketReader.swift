@@ -97,6 +97,8 @@ struct TracedPacketReader {
         if let known = aliases[alias] { return known }
         guard let cold = session.pointee.cold else { return [] }
         guard isInbound else { return cold.outboundAliases?.topic(of: alias) ?? [] }
-        return cold.inboundAliases.dropFirst(Int(alias) - 1).first ?? []
+        // The session keeps each topic with its two length bytes.
+        let prefixed = cold.inboundAliases.dropFirst(Int(alias) - 1).first ?? []
+        return Array(prefixed.dropFirst(2))
     }
 }
