@@ -68,8 +68,8 @@ struct ReplicaCountTests {
         }
         let admin = RigAdminClient(rig)
         _ = admin.post(.pauseBalancer(true), to: 0)
-        let settled = rig.now + RangeLimits.nodeSettle + .seconds(3)
-        #expect(rig.run(40_000) { rig.now > settled })
+        let settled = rig.now + RangeLimits.nodeSettle + .seconds(30)
+        #expect(rig.run(80_000) { rig.now > settled })
         #expect(!isSpread())
         _ = admin.post(.pauseBalancer(false), to: 0)
         #expect(rig.run(20_000) { isSpread() })
