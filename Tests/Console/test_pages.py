@@ -229,6 +229,7 @@ class ClusterConsoleTests(ConsoleTest):
         browser.expect("plant/+/+/temperature")
         browser.fill(client="display", topic="plant/porto/line-01/temperature" + Keys.ENTER)
         browser.expect("oversize", "table")
+        browser.expect("messages were dropped recently")
         browser.screenshot("why")
 
     def test_trace_shows_packets_from_another_node(self):

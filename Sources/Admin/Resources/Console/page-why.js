@@ -65,6 +65,8 @@ function explanation({ verdict, summary, findings, drops, unreachableNodes }) {
   ];
   return [
     notice(tone, el("h2", {}, title), summary),
+    verdict !== "notDelivered" && drops.length > 0
+      && notice("warn", "However, messages were dropped recently. The reasons are listed below."),
     unreachableNotice(unreachableNodes),
     card({ title: "Findings" }, table(findingColumns, findings, "No findings.")),
     card({ title: "Recent drops" }, table(dropColumns, drops, "Nothing was dropped recently.")),
