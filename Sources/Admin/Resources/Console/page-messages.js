@@ -33,7 +33,8 @@ export function messagesPage(context) {
 
   /** @param {Values} values */
   async function watch({ filter }) {
-    await view.start({ topic: filter, seconds: watchSeconds, rate: recordsPerSecond, payloads: true });
+    await view.start(
+      { topic: filter, seconds: watchSeconds, rate: recordsPerSecond, payloads: true });
     watched = filter;
   }
 
