@@ -8,6 +8,7 @@
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
 #   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
+#   Packaging/install-deps.sh --console  also the browser that `make console-test` drives
 #   Packaging/install-deps.sh --deb      also what `make deb` needs
 #   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs, except Helm
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
@@ -32,6 +33,8 @@ need_command() { command -v "$1" >/dev/null 2>&1 || missing+=("$2"); } # command
 need_command git git
 if [ "${1:-}" = "--lint" ]; then
     need_command shellcheck shellcheck
+    need_command eslint eslint
+    need_command tsc node-typescript
     python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
 else
     need_header liburing.h liburing-dev
@@ -61,6 +64,12 @@ if [ "${1:-}" = "--examples" ]; then
 fi
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
 [ "${1:-}" != "--deb" ] || need_command dpkg-shlibdeps dpkg-dev
+
+if [ "${1:-}" = "--console" ]; then
+    need_command chromium chromium
+    need_command chromedriver chromium-driver
+    /usr/bin/python3 -c 'import selenium' 2>/dev/null || missing+=(python3-selenium)
+fi
 
 if [ "${1:-}" = "--packaging" ]; then
     PATH="$PATH:/usr/sbin:/sbin"

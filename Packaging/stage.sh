@@ -36,7 +36,7 @@ done
 sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
 
 install -m 644 "$repository"/{README.md,CHANGELOG.md,LICENSE} "$share/doc/apus"
-install -m 644 "$repository"/Docs/*.md "$share/doc/apus/Docs"
+install -m 644 "$repository"/Docs/*.{md,png} "$share/doc/apus/Docs"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 
@@ -48,6 +48,8 @@ install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packagi
         printf '\n===== %s =====\n\n' "${notice#"$checkouts"/}"
         cat "$notice"
     done
+    printf '\n===== Chart.js, in the web console =====\n\n'
+    cat "$repository/Sources/Admin/Resources/Console/vendor/LICENSE"
 } >"$share/doc/apus/THIRD-PARTY-NOTICES"
 
 rm -rf "$target"

@@ -35,7 +35,7 @@ struct HostileTests {
         (post(#"{"topic":"a/#"}"#), 422), (post(#"{"topic":"a","responseTopic":"b/+"}"#), 422),
         (post(#"{"topic":"a","payloadFormatIndicator":1,"payloadBase64":"/w=="}"#), 422),
         // Paths.
-        (get("/"), 404), (get("/api/v1/../../healthz"), 404), (get("/api/v1/"), 404),
+        (get("/x"), 404), (get("/api/v1/../../healthz"), 404), (get("/api/v1/"), 404),
         (get("/api/v1/sessions/"), 404), (get("/api/v1/sessions/a/b"), 404),
         (get("/healthz/"), 404), (get("//healthz"), 404), (get("/api/v1/sessions/%"), 400),
         (get("/api/v1/sessions/%zz"), 400), (get("/api/v1/sessions/%FF"), 400),

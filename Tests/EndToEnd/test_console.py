@@ -22,7 +22,7 @@ class ConsoleFileTests(harness.ClusterTest):
             self.assertEqual(response.headers["content-type"], f"{TYPES[path.suffix]}; charset=utf-8")
 
     def test_the_page_has_a_strict_content_security_policy(self):
-        response = self.node.request("GET", "/console", key=None)
+        response = self.node.request("GET", "/", key=None)
         self.assertIn("<title>Apus</title>", response.text)
         policy = response.headers["content-security-policy"]
         for directive in ["default-src 'none'", "frame-ancestors 'none'", "require-trusted-types-for 'script'"]:
@@ -32,3 +32,20 @@ class ConsoleFileTests(harness.ClusterTest):
     def test_other_names_are_not_found(self):
         for name in ["tsconfig.json", "..%2FOpenAPI%2Fcommon.json", "vendor/chart.min.js"]:
             self.assertEqual(self.node.request("GET", f"/console/{name}").status, 404, name)
+
+
+class KeylessOriginTests(harness.ClusterTest):
+    def publish(self, **headers):
+        return self.node.api("POST", "/publish", {"topic": "a"}, headers=headers).status
+
+    def test_the_console_may_change_something(self):
+        self.assertEqual(self.publish(Origin=self.node.url), 200)
+        self.assertEqual(self.publish(Origin="http://localhost:9000", Host="localhost:9000"), 200)
+
+    def test_other_pages_may_not(self):
+        for origin in ["https://other.example", "null", "http://127.0.0.1", "http://127.0.0.1:1", self.node.url + "0"]:
+            self.assertEqual(self.publish(Origin=origin), 403, origin)
+
+    def test_a_foreign_name_for_loopback_is_refused_even_if_the_origin_matches(self):
+        self.assertEqual(self.publish(Origin="http://other.example:8091", Host="other.example:8091"), 421)
+        self.assertEqual(self.node.request("GET", "/", headers={"Host": "other.example:8091"}).status, 421)

@@ -73,10 +73,10 @@ struct Gatekeeper: Sendable {
     /// the port under its own host name that resolves to loopback (DNS rebinding), or send a
     /// cross-site request whose response it does not need.
     private func checkHost(_ request: Request) throws(Problem) {
-        if request.method != .get, request.method != .head, request.headers[.origin] != nil {
+        if request.method != .get, request.method != .head, request.isFromForeignPage {
             throw Problem(
                 .forbidden, "originForbidden",
-                "without API keys, requests from web pages are limited to GET and HEAD"
+                "without API keys, requests from other web pages are limited to GET and HEAD"
             ).endingConnection
         }
         guard let authority = request.head.authority else { return }

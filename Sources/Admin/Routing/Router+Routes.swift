@@ -10,7 +10,7 @@ extension Router where Context == AdminContext {
     convenience init(_ routes: [Route], gatekeeper: Gatekeeper, state: AdminState) {
         self.init(context: AdminContext.self)
         let patterns = routes.map(\.pattern)
-        let paths = Set(patterns.flatMap { path in path.indices.map { Array(path[...$0]) } })
+        let paths = Set(patterns.flatMap { path in (0...path.count).map { Array(path[..<$0]) } })
         for path in paths {
             let matching = zip(routes, patterns).filter { _, pattern in
                 pattern.count == path.count
