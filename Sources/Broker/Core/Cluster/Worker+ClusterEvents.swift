@@ -25,6 +25,8 @@ extension Worker {
     func reviewCluster(hasLink: (NodeID) -> Bool) {
         guard reportsClusterEvents else { return }
         reviewMembership()
+        // Losing the quorum is no error when all nodes are stopped together.
+        guard !isDraining else { return }
         let registry = host.nodeRegistry
         let unreachable = registry.nodes.filter { node, entry in
             node != address.node && entry.standing != .gone
