@@ -106,7 +106,8 @@ class JSONLogTests(harness.ClusterTest):
         self.assertEqual(self.node.api("POST", "/bans", {"client": 'sto"red'}).status, 201)
         for client in ("filed", 'sto"red'):
             self.assertNotEqual(self.node.login(client), 0)
-        self.assertEqual(wait_for(self.node, "NOT_AUTHORIZED_CLIENT", client="filed")["option"], "authentication.banFile")
+        filed = wait_for(self.node, "NOT_AUTHORIZED_CLIENT", client="filed")
+        self.assertEqual(filed["option"], "authentication.banFile")
         stored = wait_for(self.node, "NOT_AUTHORIZED_CLIENT", client='sto"red')
         self.assertNotIn("option", stored)
         self.assertIn("apus ctl bans list", stored["detail"])
@@ -124,5 +125,6 @@ class JSONLogTests(harness.ClusterTest):
         self.node.login("quiet")
         self.node.config.write_text("log: {level: info, events: info}\n")
         self.node.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: self.node.login("loud") == 0 and events(self.node, "CLIENT_CONNECTED", client="loud"))
+        harness.wait_until(
+            lambda: self.node.login("loud") == 0 and events(self.node, "CLIENT_CONNECTED", client="loud"))
         self.assertEqual(events(self.node, "CLIENT_CONNECTED", client="quiet"), [])
