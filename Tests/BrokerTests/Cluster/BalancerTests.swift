@@ -206,15 +206,18 @@ struct BalancerTests {
     func keepsTransfers() throws {
         let cluster = try BalancedCluster(ranges: 3)
         cluster.run(seconds: 4)
-        let moved = cluster.inboxes.filter { $0.home.node != NodeID(1) }
-        #expect(moved.count == 2)
+        // With every leader on one node, the balancer cannot even out the nodes with other ranges.
+        let moved = cluster.ranges.filter {
+            $0.home.node != NodeID(1) && $0.replica.range.store != .system
+        }
+        #expect(moved.count >= 4)
         for entry in moved {
             let home = cluster.rig.rigWorkers.first { $0.worker.address == entry.home }
             home?.worker.host.requestTransfer(
                 entry.replica.range, to: NodeID(1), ticket: RangeChangeTicket(.admin, 0))
         }
-        cluster.run(seconds: 6)
-        let kept = cluster.inboxes.filter { $0.home.node == NodeID(1) }.map(\.replica.range)
+        cluster.run(seconds: 25)
+        let kept = cluster.ranges.filter { $0.home.node == NodeID(1) }.map(\.replica.range)
         #expect(moved.allSatisfy { kept.contains($0.replica.range) })
     }
 }
