@@ -37,6 +37,11 @@ class TLSTests(harness.ClusterTest):
         self.assertEqual(self.node.api("POST", "/publish", {"topic": "a"}, key="wrong").status, 401)
         self.assertIn("https://" + self.node.listeners["http"], self.node.log)
 
+    def test_an_unknown_path_gets_a_problem_that_names_the_route_list(self):
+        for path in ("/nope", "/sessions/a/b/c"):
+            response = self.node.api("GET", path)
+            self.assertEqual((response.status, response.json["code"]), (404, "pathUnknown"))
+
     def test_plain_http_is_told_to_use_tls(self):
         response = self.node.request("GET", "/healthz", tls=None, key=None)
         self.assertEqual(response.status, 400)

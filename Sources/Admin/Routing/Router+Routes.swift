@@ -33,6 +33,18 @@ extension Router where Context == AdminContext {
                     responder: RouteResponder(route: best.0, gatekeeper: gatekeeper, state: state))
             }
         }
+        // Middleware that is added after the routes sees only the requests that match none.
+        add(middleware: UnknownPathMiddleware())
+    }
+}
+
+/// Replaces the router's empty 404 response with a problem that says what to do.
+private struct UnknownPathMiddleware: RouterMiddleware {
+    func handle(
+        _ request: Request, context: AdminContext,
+        next: (Request, AdminContext) async throws -> Response
+    ) async throws -> Response {
+        throw Problem.pathUnknown
     }
 }
 
