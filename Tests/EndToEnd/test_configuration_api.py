@@ -155,6 +155,20 @@ class ConfigurationAPITests(harness.ClusterTest):
             self.call(422, "POST", "/bans", body)
         self.call(204, "DELETE", "/bans?tenant=nets&address=203.0.113.9")
 
+    def test_tenant_administrator_cannot_store_slow_hashes(self):
+        key = self.call(201, "POST", "/keys", {"name": "boss", "role": "admin", "tenant": "costs"})["key"]
+        for form, allowed, refused, words in (
+                ("$pbkdf2-sha512$i={}", "600000", "600001", "600000 iterations"),
+                ("$7${}", "101", "10000000", "600000 iterations"),
+                ("$scrypt${}", "ln=17,r=8,p=1", "ln=17,r=8,p=2", "128 MiB"),
+                ("$argon2id$v=19${}", "m=65536,t=4,p=4", "m=47104,t=100,p=1", "256 MiB"),
+                ("$argon2id$v=19${}", "m=47104,t=1,p=1", "m=512,t=100,p=64", "8 Argon2 lanes")):
+            fast, slow = ({"users": [{"name": "x", "passwordHash": f"{form.format(cost)}${'A' * 16}${'A' * 44}"}]}
+                          for cost in (allowed, refused))
+            self.call(200, "POST", "/import/users", fast, key=key)
+            self.assertIn(words, self.call(403, "POST", "/import/users", slow, key=key)["detail"])
+            self.call(200, "POST", "/import/users?tenant=costs", slow)
+
     def test_tenant_administrator_cannot_leave_the_tenant(self):
         created = self.call(201, "POST", "/keys", {"name": "boss", "role": "admin", "tenant": "own"})
         key, digest = created.pop("key"), hashlib.sha256(b"imported").hexdigest()

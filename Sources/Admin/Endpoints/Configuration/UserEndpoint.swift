@@ -175,22 +175,13 @@ enum UserEndpoint {
                 "'passwordHash' has an unknown form or parameters out of range; use a hash from "
                     + "a password file of Apus or mosquitto")
         }
-        // All tenants share the threads that verify passwords.
-        if isExpensive(entry) { try caller.requireCluster("storing a hash of this cost") }
-        return entry
-    }
-
-    /// Whether a hash takes several times as long to verify as those that password tools create.
-    private static func isExpensive(_ entry: PasswordEntry) -> Bool {
-        switch entry {
-        case .scrypt(let logCost, let blockSize, let parallelism, _, _):
-            (blockSize * parallelism) << logCost > 8 << 17
-        case .pbkdf2(let iterations, _, _), .mosquitto(let iterations, _, _),
-            .scram(let iterations, _, _, _):
-            iterations > 1_000_000
-        case .argon2id(let memoryKiB, let passes, _, _, _): Int(memoryKiB) * Int(passes) > 1 << 19
-        case .sha512: false
+        if let tenant = caller.tenant, let excess = TenantHashLimits.excess(of: entry) {
+            throw Problem(
+                .forbidden, "tenantForbidden",
+                "'passwordHash' has \(excess), which is too slow to verify for a key of tenant "
+                    + "'\(tenant)'; send 'password' instead, or use a key that has no tenant")
         }
+        return entry
     }
 
     /// The reasons why these users might not be able to log in, or nil if there are none.
