@@ -91,6 +91,12 @@ class WhyCases:
         key = self.nodes[-1].api("POST", "/keys", {"name": "own", "role": "viewer", "tenant": "default"}).json["key"]
         self.assertEqual(list(self.findings(key=key, client="lost", tenant="default")), ["noSession"])
 
+    def test_namesake(self):
+        self.client("sub", "a/b")
+        self.offline("twin")
+        self.connect(self.node, "twin", user="other_tenant/u", password="pw")
+        self.expect("delivered", "publisherNotConnected", publisher="twin")
+
     def test_nearest_filter(self):
         self.client("sub", "alarms/#", "plant/+/temperature", "plant/1/pressure", "+/x")
         for topic, words in [

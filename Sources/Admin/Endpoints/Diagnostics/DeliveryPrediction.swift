@@ -104,12 +104,15 @@ struct DeliveryPrediction {
     }
 
     private mutating func checkPublisher(_ name: AdminSessionName) async throws(Problem) {
-        guard let session = try await find(name), session.owner != nil else {
+        let found = try await find(name)
+        guard let session = found, session.owner != nil else {
             add(
                 "publisherNotConnected", .none,
                 "Publisher \(Self.quoted(name.clientID)) is not connected to tenant "
                     + "'\(name.tenant)', so its access rules were not checked.")
-            return try await searchOtherTenants(for: name)
+            // If the publisher has a session here, one in another tenant is a different client.
+            if found == nil { try await searchOtherTenants(for: name) }
+            return
         }
         try await check(.publisher, name, session, query.qos)
     }
