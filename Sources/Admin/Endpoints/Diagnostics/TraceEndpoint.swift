@@ -106,7 +106,7 @@ enum TraceEndpoint {
         let id = UInt64(request.parameters[0], radix: 16)
         let name = try name(id ?? 0, request)
         var absent = Problem.notFound("trace '\(request.parameters[0])' of tenant '\(name.tenant)'")
-        absent.detail += "; a trace is removed if it is not read for 15 seconds"
+        absent.detail += "; a trace is removed 15 seconds after its last read or its end"
         guard id != nil else { throw absent }
         let responses = try await request.client.askEveryWorker(make(name))
         if responses.contains(.payloadsForbidden) { try request.caller.require(role: .operator) }

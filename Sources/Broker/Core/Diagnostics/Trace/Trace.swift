@@ -8,6 +8,8 @@ final class Trace {
     let options: TraceOptions
     /// When the trace stops recording.
     let end: Instant
+    /// Never later than `end`, so that reading cannot keep a finished trace. Only running traces
+    /// count towards `DiagnosticLimits.tracesMax`.
     private(set) var lastRead: Instant
     private var unread = TraceBatch()
     private var unreadBytes = 0
@@ -39,7 +41,7 @@ final class Trace {
     func take(now: Instant) -> TraceBatch {
         var batch = unread
         batch.isFinished = now >= end
-        (unread, unreadBytes, lastRead) = (TraceBatch(), 0, now)
+        (unread, unreadBytes, lastRead) = (TraceBatch(), 0, min(now, end))
         return batch
     }
 }
