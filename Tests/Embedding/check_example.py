@@ -74,8 +74,8 @@ def main():
             swift(create_package(work), "package", "show-dependencies")
         else:
             package = create_package(work)
-            swift(package, "build", "-c", "release", "--product", "greeter")
-            check(package / ".build/release/greeter", work)
+            swift(package, "build", "--product", "greeter")
+            check(package / ".build/debug/greeter", work)
     print("passed")
 
 
