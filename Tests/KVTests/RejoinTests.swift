@@ -462,6 +462,29 @@ struct RejoinTests {
         #expect(machine.mail(to: other).contains(.replicaGone))
     }
 
+    /// A candidate that has lost the end of its log gets no vote from such a learner.
+    @Test("a demoted voter tells a candidate that the demotion is committed")
+    func demoted() throws {
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
+        machine.open(1, term: 1)
+        let candidate = WorkerAddress(node: NodeID(1), worker: .consensus)
+        let change = ConfigurationChange([
+            ReplicaChange(.addLearner, ReplicaID(2)), ReplicaChange(.addLearner, ReplicaID(3)),
+        ])
+        var message = RaftMessage(
+            .append, to: ReplicaID(2), from: ReplicaID(1), term: 2, index: 1, logTerm: 1,
+            entries: [
+                RaftEntry(term: 2, index: 2, kind: .configurationChange, payload: change.payload),
+                RaftEntry(term: 2, index: 3, kind: .configurationChange),
+                RaftEntry(term: 2, index: 4, kind: .command),
+            ])
+        message.commit = 3
+        machine.take(message)
+        #expect(machine.votes(for: 1, term: 3, index: 3) != true)
+        let notices = machine.departures(toldTo: candidate)
+        #expect(notices.map(\.replica) == [ReplicaID.none] && notices.map(\.lastIndex) == [3])
+    }
+
     /// Otherwise it would forever need the votes of the removed replicas.
     @Test("a replica learns from a removed peer that the configuration change is committed")
     func learnsFromWhoeverLeft() throws {

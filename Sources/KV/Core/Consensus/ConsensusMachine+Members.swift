@@ -185,6 +185,14 @@ extension ConsensusMachine {
         sendReplicaGone(group.range, own, to: sender)
     }
 
+    /// Handles a vote request to a learner. The candidate may not know that the demotion is
+    /// committed, and a learner with a longer log would reject it forever without campaigning
+    /// itself. A notice that names no replica tells the candidate which entries are committed.
+    func announceOwnDemotion(in group: RangeGroup, to sender: WorkerAddress) {
+        guard group.members.configuration.learners.contains(group.node.id) else { return }
+        sendReplicaGone(group.range, .none, to: sender)
+    }
+
     /// Handles the notice that a replica is gone: either the local replica or another member of its
     /// group.
     func receiveReplicaGone(_ gone: ReplicaName) {

@@ -42,6 +42,7 @@ extension ConsensusMachine {
             }
             if message.kind == .vote || message.kind == .preVote {
                 announceOwnRemoval(of: group, to: sender)
+                announceOwnDemotion(in: group, to: sender)
             }
             if shouldIgnore(message, group) { return }
             if isOverruled(by: message, group) {
