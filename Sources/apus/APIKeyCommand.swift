@@ -43,8 +43,11 @@ struct APIKeyCommand: ParsableCommand {
         let key = "apus_" + SecureRandom.bytes(32).map(Self.hex).joined()
         let before = try EntryFile.read(file)
         // Replacing a key must not widen its access, so the old entry has to be readable.
+        let exists = try EntryFile.attempt {
+            try EntryLines.edit(before, path: file, name: name, line: nil)
+        }.existed
         let old =
-            delete
+            delete || !exists
             ? nil
             : try EntryFile.attempt { try APIKeyTable(before, path: file) }.entries?
                 .first { $0.name == name }
