@@ -35,14 +35,14 @@ struct ClusterEventTests {
 
     private let member = ClusterEvent.Member(id: 2, name: "b", address: "")
 
-    @Test("a restart that is faster than the failure detector is reported as down and back")
+    @Test("[event nodeDown, nodeBack] a restart before the failure is detected is reported")
     func fastRestart() {
         var peer = Peer()
         let events = peer.change { $0.epoch = LivenessEpoch(2) }
         #expect(events == [.down(member, .restarted), .back(member)])
     }
 
-    @Test("an announced stop excuses the end of that epoch only")
+    @Test("[event nodeStopping] an announced stop excuses the end of that epoch only")
     func announcedStop() {
         var peer = Peer()
         peer.announcedStop = LivenessEpoch(1)
@@ -62,7 +62,7 @@ struct ClusterEventTests {
         #expect(absent == [.down(member, .absent)])
     }
 
-    @Test("a node that dies while it leaves is reported as evicted, not as left")
+    @Test("[event nodeLeaving, nodeEvicted] a node that dies while it leaves is evicted")
     func diesWhileLeaving() {
         var peer = Peer()
         var events = peer.change { $0.standing = .leaves }
@@ -71,11 +71,32 @@ struct ClusterEventTests {
         #expect(events == [.leaving(member), .down(member, .silent), .evicted(member)])
     }
 
+    @Test("[event nodeJoined] a node is reported when it first registers its name")
+    func joins() {
+        var watch = MembershipWatch()
+        var entry = NodeRegistry.Node()
+        entry.name = "b"
+        _ = watch.review([:]) { _ in nil }
+        let events = watch.review([NodeID(2): entry]) { _ in nil }
+        #expect(events == [.joined(member)])
+    }
+
+    @Test("[event nodeDrained, nodeUndrained, nodeLeft] each step of an operator is reported")
+    func drainsAndLeaves() {
+        var peer = Peer()
+        var events = peer.change { $0.isDrained = true }
+        events += peer.change { $0.isDrained = false }
+        #expect(events == [.drained(member), .undrained(member)])
+        _ = peer.change { $0.standing = .leaves }
+        let left = peer.change { $0.standing = .gone }
+        #expect(left == [.left(member)])
+    }
+
     /// Reviews once per character, a second apart. `L` is a second with a lease, `-` one without,
     /// `x` one without a lease or a reachable majority, and `D` one with a lease in which another
     /// range has too many dead voters. The result has `!` for lost and `+` for regained.
     @Test(
-        "a lost quorum is reported once, but not during a start or an election",
+        "[event quorumLost, quorumRegained] a loss is reported once, not at a start or election",
         arguments: [
             ("xxxxL", "     "), ("L----L", "      "), ("LxxxxLL", "  !  + "),
             ("L----------L", "          !+"), ("DLL", "   "), ("LDDDL", "  ! +"),
