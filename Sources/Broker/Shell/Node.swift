@@ -316,7 +316,10 @@ extension NodeOptions {
             // No node can join an in-memory standalone node, so it needs `system` only for the
             // configuration, and that only changes through admin requests.
             let isAlone = !isClustered && !host.isReplicated
-            if state.descriptor.id == .system, isAlone, adminGateway == nil { continue }
+            if state.descriptor.id == .system, isAlone, adminGateway == nil {
+                configurationStore.publish(StoredConfiguration(), isCurrent: true)
+                continue
+            }
             let machine =
                 state.descriptor.id == .system && isAlone
                 ? makeSystemMachine(loops: []) : makeMachine(state, address, seed, usage)
