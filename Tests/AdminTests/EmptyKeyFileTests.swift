@@ -1,7 +1,7 @@
 import Policy
 import Testing
 
-@Suite("A key file without keys")
+@Suite("A key file without keys", .ownThreads)
 struct EmptyKeyFileTests {
     @Test("removing the last key closes the API, on loopback too")
     func refusesEveryone() throws {
