@@ -8,18 +8,18 @@ import Policy
 import TestKit
 import Testing
 
-/// Counts the workers that a node creates, each of which reads `wanted`. Every worker after the
-/// first is delayed.
+/// Counts the workers that a node creates, each of which reads `wanted` on its own thread. Every
+/// worker after the first is delayed.
 private final class SlowStart: EventSink {
-    private let begun = Guarded(0)
+    private let threads = Guarded<Set<pthread_t>>([])
     private let made = Guarded(0)
     private let madeBefore = Guarded<Int?>(nil)
 
     var wanted: EventMask {
-        let before = begun.withLock { count in
-            count += 1
-            return count - 1
+        let (isFirstRead, before) = threads.withLock {
+            ($0.insert(pthread_self()).inserted, $0.count - 1)
         }
+        guard isFirstRead else { return EventMask() }
         for _ in 0..<(before * 10_000) { sched_yield() }
         made.withLock { $0 += 1 }
         return EventMask()
