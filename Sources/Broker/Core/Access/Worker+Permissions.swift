@@ -211,6 +211,7 @@ extension Worker {
 
     // MARK: Rule changes
 
+    @inline(__always)
     func noticeChangedRules() {
         authorizations.observe(rulesEpoch: withPort { $0.authoriserEpoch })
     }

@@ -15,6 +15,7 @@ extension Worker {
     // MARK: State
 
     /// Records that the last turn took `length` nanoseconds.
+    @inline(__always)
     package func recordTurnDuration(_ length: UInt64) {
         metrics.busyNanoseconds &+= length
         metrics.latency.recordTurn(nanoseconds: length)
