@@ -261,7 +261,8 @@ class BifroMQTests(harness.ClusterTest):
             self.assertEqual(client.receive()[:3], ("a/b", b"x", 1))
             self.expect(200, "OK", "DELETE", "/unsub", topic_filter="a/#", **session)
             self.expect(200, "NO_SUB", "DELETE", "/unsub", topic_filter="a/#", **session)
-            self.expect(200, "NO_MATCH", "POST", "/pub", topic="a/b", qos=1)
+            # The route is removed after the subscription.
+            harness.wait_until(lambda: self.expect(200, None, "POST", "/pub", topic="a/b", qos=1).text == "NO_MATCH")
             self.expect(400, "Invalid sub qos: 3", "PUT", "/sub", topic_filter="a", sub_qos=3, **session)
             self.expect(400, "TOPIC_FILTER_INVALID", "PUT", "/sub", topic_filter="#/a", sub_qos=0, **session)
             self.expect(400, "TOPIC_FILTER_INVALID", "DELETE", "/unsub", topic_filter="#/a", **session)
