@@ -38,7 +38,9 @@ struct CtlTests {
         let nodes = try ["a", "b", "c"].map { try serve($0) }
         try ctl("cluster init", at: "a")
         for name in ["a", "b", "c"] {
-            try waitFor(#""reasons":[],"toleratedFailures":1"#) { try get("/readyz", at: name) }
+            try waitFor(#""reasons":[],"status":"ready","toleratedFailures":1"#) {
+                try get("/readyz", at: name)
+            }
         }
         return nodes
     }
