@@ -80,6 +80,7 @@ struct OpenAPITests {
     /// is persistent and offline.
     private static let exchanges: [Exchange] = [
         Exchange("live", 200), Exchange("ready", 200), Exchange("metrics", 200),
+        Exchange("clusterMetrics", 200),
         Exchange("openapi", 200), Exchange("whoami", 200), Exchange("reload", 200),
         Exchange("showLogLevel", 200), Exchange("setLogLevel", 200, json: #"{"level": "debug"}"#),
         Exchange("setLogLevel", 400, json: #"{"level": "loud"}"#),

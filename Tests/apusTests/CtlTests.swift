@@ -243,7 +243,7 @@ struct CtlTests {
     @Test("the key comes from a file or the environment, and each failure has its exit code")
     func failures() throws {
         #expect(try ctl("cluster status", at: "a", ends: 2).contains("cannot connect"))
-        try ctl("cluster status --url https://localhost", at: "a", ends: 64)
+        try ctl("cluster status --url ftp://localhost", at: "a", ends: 64)
         try ctl("cluster recover --lost 1,0", at: "a", ends: 64)
         let (keys, file) = (directory.file("keys"), directory.file("key"))
         let maker = try ChildProcess(path: ServeTests.program, arguments: ["apikey", keys, "me"])
