@@ -57,12 +57,13 @@ struct Gatekeeper: Sendable {
             return Caller(name: entry.name, source: .file, role: entry.role, tenant: entry.tenant)
         }
         guard store.isCurrent else {
-            throw Problem(
-                .serviceUnavailable, "starting",
+            var problem = Problem(
+                .unauthorized, "keyInvalid",
                 "the key is not in admin.apiKeyFile, and the node has not yet received the stored "
                     + "keys from its cluster; retry later, or "
-                    + (fileKeys.isEmpty ? "send no key from the node's host" : "use a file key")
-            ).retryAfterOneSecond.endingConnection
+                    + (fileKeys.isEmpty ? "send no key from the node's host" : "use a file key"))
+            problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
+            throw problem.endingConnection
         }
         return store.snapshot.apiKey(withSecret: key).map {
             Caller(name: $0.name, source: .store, role: $0.role, tenant: $0.tenant)
