@@ -83,6 +83,7 @@ struct SchemaChecker {
         case "array": value.list != nil
         case "string": value.text != nil
         case "integer": value.integer != nil
+        case "number": if case .decimal = value { true } else { value.integer != nil }
         case "null": value == .null
         case "boolean": value.flag != nil
         case _: false
