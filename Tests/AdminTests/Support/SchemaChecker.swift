@@ -65,9 +65,11 @@ struct SchemaChecker {
                 } ?? []
             }
         case "additionalProperties":
-            guard rule.value == .flag(false) else { return ["only false is supported"] }
-            return (value.members ?? []).filter { schema["properties"]?[$0.name] == nil }
-                .map { "'\($0.name)' is not described" }
+            let others = (value.members ?? []).filter { schema["properties"]?[$0.name] == nil }
+            guard rule.value == .flag(false) else {
+                return others.flatMap { faults(of: $0.value, rule.value, at: $0.name) }
+            }
+            return others.map { "'\($0.name)' is not described" }
         case "items":
             return (value.list ?? []).enumerated().flatMap { index, item in
                 faults(of: item, rule.value, at: "\(index)")
