@@ -1,6 +1,6 @@
 import Policy
 
-/// Who sent a request, and what they may do.
+/// The identity and permissions of the sender of a request.
 struct Caller: Equatable, Sendable {
     /// How the caller was identified.
     enum Source: String, Encodable, Sendable {
