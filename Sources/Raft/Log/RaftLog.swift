@@ -16,6 +16,9 @@ struct RaftLog: ~Copyable {
     private var lastStable: EntryID
     /// The highest index known to be persisted on a quorum.
     private(set) var committed: UInt64
+    /// On the leader, the highest commit index that an append may carry. It is below `.max` only
+    /// while all later entries are from `RaftNode.proposeDeferringNotice`.
+    var noticeLimit = UInt64.max
     /// The highest index that has been handed to the state machine to apply.
     private(set) var applying: UInt64
     /// The highest index that the state machine has applied.
@@ -43,6 +46,9 @@ struct RaftLog: ~Copyable {
         }
         lastStable = last
     }
+
+    /// The commit index that the leader's appends carry. Heartbeats carry `committed`.
+    var announcedCommit: UInt64 { min(committed, noticeLimit) }
 
     var firstIndex: UInt64 {
         unstable.hasSnapshot ? unstable.snapshotLast.index + 1 : stable.firstIndex

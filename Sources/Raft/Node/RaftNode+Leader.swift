@@ -94,10 +94,11 @@ extension RaftNode {
     /// follower as many entries as its window allows.
     private mutating func sendAfterAcknowledgement(to position: Int) {
         let isOwn = table.members[position].id == id
-        if advanceCommitIndex() {
-            startDeferredReads()
+        let announced = log.announcedCommit
+        if advanceCommitIndex() { startDeferredReads() }
+        if log.announcedCommit > announced {
             broadcastAppend()
-        } else if !isOwn, table.members[position].canRaiseCommit(to: log.committed) {
+        } else if !isOwn, table.members[position].canRaiseCommit(to: announced) {
             sendAppend(to: position)
         }
         if isOwn { return }

@@ -20,6 +20,18 @@ extension RaftNode {
         propose(RaftEntry(payload: payload))
     }
 
+    /// Proposes a command whose commit the followers need not learn at once. They learn it with the
+    /// next heartbeat, with the next entry that is proposed in another way, or with an append once
+    /// `deferredNoticesMax` entries are committed. The leader applies the command as early as any
+    /// other.
+    package mutating func proposeDeferringNotice(_ payload: [UInt8]) -> ProposalResult {
+        guard role == .leader else { return propose(payload) }
+        wake()
+        return propose([RaftEntry(payload: payload)], defersNotice: true)
+    }
+
+    package static var deferredNoticesMax: UInt64 { 16 }
+
     /// Proposes a membership change. Only one change may be pending at a time. To leave a joint
     /// configuration that is not left automatically, propose an empty change.
     ///
@@ -40,7 +52,9 @@ extension RaftNode {
     }
 
     /// Handles a proposal on the leader.
-    mutating func propose(_ entries: consuming [RaftEntry]) -> ProposalResult {
+    mutating func propose(_ entries: consuming [RaftEntry], defersNotice: Bool = false)
+        -> ProposalResult
+    {
         if entries.isEmpty || table.position(of: id) == nil { return .dropped }
         if transferee != .none {
             lines.debug(
@@ -58,7 +72,12 @@ extension RaftNode {
             entries[position] = RaftEntry()
             isIgnored = true
         }
+        let noticeLimit = min(log.noticeLimit, log.last.index)
         if !append(entries) { return .dropped }
+        if defersNotice {
+            let isFarBehind = log.committed >= noticeLimit + Self.deferredNoticesMax
+            log.noticeLimit = isFarBehind ? log.committed : noticeLimit
+        }
         broadcastAppend()
         return isIgnored ? .ignored(log.last) : .appended(log.last)
     }
@@ -105,6 +124,7 @@ extension RaftNode {
             entries[position].index = log.last.index + 1 + UInt64(position)
         }
         log.append(entries)
+        log.noticeLimit = .max
         // Like any other replica's copy, the leader's own copy counts only once it is on disk.
         send(RaftMessage(.appendResponse, to: id, index: log.last.index))
         return true

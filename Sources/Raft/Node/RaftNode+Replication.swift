@@ -64,10 +64,10 @@ extension RaftNode {
         var message = RaftMessage(
             .append, to: table.members[position].id, index: table.members[position].next - 1,
             logTerm: previousTerm, entries: entries)
-        message.commit = log.committed
+        message.commit = log.announcedCommit
         send(message)
         table.members[position].didSend(
-            entryCount: entries.count, byteCount: entries.payloadByteCount, commit: log.committed)
+            entryCount: entries.count, byteCount: entries.payloadByteCount, commit: message.commit)
     }
 
     private mutating func sendSnapshot(to position: Int) -> Bool {

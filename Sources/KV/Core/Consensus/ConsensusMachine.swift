@@ -296,7 +296,7 @@ package final class ConsensusMachine {
         // If there is no group, the replica has been removed.
         var result = ProposalResult.dropped
         if let group = groups[range] {
-            result = group.node.propose(entry.array)
+            result = group.propose(entry, tick: peers.ticks)
             markDirty(group)
         }
         switch result {

@@ -50,6 +50,7 @@ final class RangeGroup {
     /// 0. A removal notice from a node that does not know that entry is ignored.
     var forcedIndex: UInt64 = 0
     var commitTimer = CommitTimer()
+    private var commitNotices = CommitNoticePolicy()
 
     init(
         home: WorkerAddress, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
@@ -66,6 +67,11 @@ final class RangeGroup {
         appliedTerm = covered.term
         stored = log.hardState
         wanted = stored
+    }
+
+    func propose(_ entry: RawSpan, tick: Int) -> ProposalResult {
+        commitNotices.defersNotice(of: entry, in: range.store, tick: tick)
+            ? node.proposeDeferringNotice(entry.array) : node.propose(entry.array)
     }
 
     func node(of replica: ReplicaID) -> NodeID? { members.node(of: replica) ?? met[replica] }
