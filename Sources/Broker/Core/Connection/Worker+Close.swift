@@ -206,9 +206,10 @@ extension Worker {
                         clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                         entries: stored.acknowledgements)
                 ])
-            propose(.inbox, InboxKeys.routingKey(name), .detach) {
+            let isAccepted = propose(.inbox, InboxKeys.routingKey(name), .detach) {
                 InboxCommand.acknowledge(command).encode(into: &$0)
             }
+            if isAccepted { stored.acknowledgements = [] }
         }
         var command = DetachCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,

@@ -29,8 +29,8 @@ final class StoredState {
     /// The packet IDs of QoS 2 publishes that earlier connections left without PUBREL, and that the
     /// client has not used on this connection. At most `InboxLimits.inboundPacketIDsMax`.
     var resumedIDs: Set<UInt16> = []
-    /// The acknowledgements collected in this turn. `finished` is the amount that they remove from
-    /// the queue.
+    /// The acknowledgements that have not been proposed yet. `finished` is the amount that they
+    /// remove from the queue.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     var finished = FinishedEntries()
     /// The estimated queue depth, which keeps retained-message replays from filling the queue.
@@ -56,8 +56,8 @@ final class StoredState {
     var refused: [GroupLease] = []
     /// The number of retries to skip before the next attempt.
     var refusedPause = 0
-    /// Whether this session is in the worker's list of those with acknowledgements to send.
-    var isMarked = false
+    /// The session's place in the worker's lists of those with acknowledgements to send.
+    var marks: AcknowledgingSessions.Marks = []
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 

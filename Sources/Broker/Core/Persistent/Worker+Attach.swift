@@ -8,8 +8,8 @@ import Policy
 ///
 /// The session's queue is in an inbox range. The range's leader pushes entries within the credit
 /// that this worker grants (`Worker+Push`). The client's acknowledgements are committed to that
-/// range, in one command per session and turn (`Worker+StoredAcknowledge`). `Worker+Close` detaches
-/// the session when the connection closes.
+/// range, in at most one command per session and turn (`Worker+StoredAcknowledge`). `Worker+Close`
+/// detaches the session when the connection closes.
 extension Worker {
     func attach(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, sentThrough: UInt64

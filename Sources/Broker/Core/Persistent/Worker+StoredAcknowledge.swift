@@ -1,11 +1,18 @@
 import Base
 import Inbox
+import KV
 import MQTT
 
 /// Commits the client's acknowledgements of a persistent session's queue entries to the inbox.
+///
+/// A PUBACK may wait for a later write; see `HeldAcknowledgements`. Every other acknowledgement is
+/// proposed in its own turn, together with the session's PUBACKs. `Worker+Close` proposes what is
+/// left when the connection ends.
 extension Worker {
     /// The stage of the QoS exchange that the client has acknowledged.
     enum StoredAcknowledgement {
+        case puback
+        /// PUBCOMP, or a PUBREC that refuses the message.
         case finished
         case received
     }
@@ -16,19 +23,21 @@ extension Worker {
     ) {
         guard let stored = session.pointee.cold?.stored else { return }
         switch kind {
-        case .finished:
+        case .puback, .finished:
             let size = stored.openSizes.remove(sequence) ?? 0
-            finishStored(sequence, size: size, session, index)
+            finishStored(sequence, size: size, mayWait: kind == .puback, session, index)
         case .received:
             stored.unreleased.append(sequence)
             stored.acknowledgements.append(
                 AcknowledgeCommand.Entry(sequence: sequence, kind: .pubrecReceived))
+            stored.marks.insert(.urgent)
             markAcknowledging(session, index)
         }
     }
 
     func finishStored(
-        _ sequence: UInt64, size: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ sequence: UInt64, size: Int, mayWait: Bool = false,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         guard let stored = session.pointee.cold?.stored else { return }
         stored.messagesFinished += 1
@@ -46,41 +55,88 @@ extension Worker {
             stored.finished.bytes += size
             stored.acknowledgements.append(
                 AcknowledgeCommand.Entry(sequence: sequence, kind: .acknowledged))
+            if !mayWait { stored.marks.insert(.urgent) }
         }
         markAcknowledging(session, index)
     }
 
     private func markAcknowledging(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.cold?.stored, !stored.isMarked else { return }
-        stored.isMarked = true
+        guard let stored = session.pointee.cold?.stored, !stored.marks.contains(.due) else {
+            return
+        }
+        stored.marks.insert(.due)
         acknowledging.add(ref(session, index))
     }
 
-    /// Proposes one command for each session that has acknowledged something. Also grants more
-    /// credit to sessions that have used half of theirs, even if only for QoS 0. Called at the end
-    /// of the turn.
+    /// Proposes one command for each session whose acknowledgements cannot wait, or can share a
+    /// write of this turn. Called at the end of the turn.
     func flushAcknowledgements() {
-        guard !acknowledging.due.isEmpty else { return }
-        for ref in acknowledging.due {
+        if !acknowledging.due.isEmpty {
+            for ref in acknowledging.due { flushAcknowledgements(of: ref) }
+            acknowledging.removeDue()
+        }
+        guard acknowledging.held.mayHoldSessions else { return }
+        client.forEachRangeWithNewCommands { range in
+            proposeHeld(acknowledging.held.release(withCommandsTo: range, now: now))
+        }
+    }
+
+    /// Also grants more credit if the session has used half of it, even if only for QoS 0.
+    private func flushAcknowledgements(of ref: SessionRef) {
+        guard let session = find(ref), let stored = session.pointee.cold?.stored else { return }
+        stored.marks.remove(.due)
+        let messagesLeft = stored.messagesGranted - stored.messagesFinished
+        let bytesLeft = stored.bytesGranted - stored.bytesFinished
+        let isCreditLow =
+            messagesLeft <= creditMessages(session) / 2 || bytesLeft <= creditBytes(session) / 2
+        if isCreditLow || !mayHoldAcknowledgements(stored, session) {
+            proposeAcknowledgements(stored, session, ref)
+        } else if !stored.acknowledgements.isEmpty, !stored.marks.contains(.held) {
+            holdAcknowledgements(stored, session, ref)
+        }
+        if isCreditLow, !session.pointee.flags.contains(.outputHeld) {
+            grantCredit(session, restarts: false)
+        }
+    }
+
+    /// A replay of retained messages continues only when acknowledgements are committed.
+    private func mayHoldAcknowledgements(
+        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>
+    ) -> Bool {
+        !stored.marks.contains(.urgent) && !replays.hasWaitingForClient(session)
+            && HeldAcknowledgements.mayHold(stored.finished, in: stored.limits)
+    }
+
+    private func holdAcknowledgements(
+        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ ref: SessionRef
+    ) {
+        let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
+            KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
+        }
+        guard let range = InboxKeys.withRoutingKey(bucket, { client.range(.inbox, at: $0) }) else {
+            return proposeAcknowledgements(stored, session, ref)
+        }
+        stored.marks.insert(.held)
+        proposeHeld(acknowledging.held.add(ref, in: range, &timers, now: now))
+    }
+
+    func heldAcknowledgementsTimerFired() {
+        proposeHeld(acknowledging.held.timerFired(&timers, now: now))
+    }
+
+    private func proposeHeld(_ released: [SessionRef]) {
+        for ref in released {
             guard let session = find(ref), let stored = session.pointee.cold?.stored else {
                 continue
             }
+            stored.marks.remove(.held)
             proposeAcknowledgements(stored, session, ref)
-            if session.pointee.flags.contains(.outputHeld) { continue }
-            let messagesLeft = stored.messagesGranted - stored.messagesFinished
-            let bytesLeft = stored.bytesGranted - stored.bytesFinished
-            if messagesLeft <= creditMessages(session) / 2 || bytesLeft <= creditBytes(session) / 2
-            {
-                grantCredit(session, restarts: false)
-            }
         }
-        acknowledging.removeDue()
     }
 
     private func proposeAcknowledgements(
         _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ ref: SessionRef
     ) {
-        stored.isMarked = false
         guard !stored.acknowledgements.isEmpty else { return }
         let name = sessionName(session)
         let entries = stored.acknowledgements
@@ -99,10 +155,12 @@ extension Worker {
         ) { InboxCommand.acknowledge(command).encode(into: &$0) }
         if accepted {
             stored.finished = FinishedEntries()
+            stored.marks.remove(.urgent)
         } else {
             // The range accepts no commands right now, so keep the acknowledgements for the next
             // turn.
             stored.acknowledgements = entries + stored.acknowledgements
+            stored.marks.insert(.urgent)
             acknowledging.retryNextTurn(ref)
         }
     }

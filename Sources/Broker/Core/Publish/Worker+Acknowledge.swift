@@ -31,7 +31,7 @@ extension Worker {
             recordConfirmed(type, packetID, isRefused: isRefused, session)
             if isRefused { countRefused(type, session) }
             if session.pointee.windows.isStored {
-                acknowledgeStored(sequence, .finished, session, index)
+                acknowledgeStored(sequence, type == .puback ? .puback : .finished, session, index)
             } else if let share = session.pointee.cold?.share {
                 finishFlight(sequence, share, session)
             }

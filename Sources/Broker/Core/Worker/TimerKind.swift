@@ -21,6 +21,8 @@ enum TimerKind: UInt32 {
     case output = 11
     /// Retries the claim of a client id that another user held.
     case claim = 20
+    /// PUBACKs of persistent sessions may have waited too long for a write to share.
+    case heldAcknowledgements = 24
     /// The oldest acknowledgement that a clean session delays may have reached its deadline.
     case cleanDelays = 32
     /// The next query about a congested queue is due, or a deadline has been reached.

@@ -61,6 +61,7 @@ extension Worker {
             withSession(sessionRef(ofToken: due.token)) { loginExpiryTimerFired($0, $1) }
         case .overload: overloadTimerFired()
         case .retry: retryAll()
+        case .heldAcknowledgements: heldAcknowledgementsTimerFired()
         case .groupCredit:
             groupMembers.timerFired()
             regrantGroups(isTimer: true)

@@ -184,6 +184,13 @@ package final class RangeClient {
 
     // MARK: Turn
 
+    /// Visits the ranges that have commands waiting for this turn's `flush`. `body` may propose.
+    package func forEachRangeWithNewCommands(_ body: (RangeID) -> Void) {
+        for index in 0..<dirty.count where !dirty[index].waiting.isEmpty {
+            body(dirty[index].descriptor.id)
+        }
+    }
+
     /// Sends the requests collected in this turn and those due for a resend.
     package func flush(_ sendBuffer: SendBuffer, now: Instant) {
         guard !dirty.isEmpty else { return }
