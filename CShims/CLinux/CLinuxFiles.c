@@ -95,6 +95,8 @@ int64_t apus_file_read_all(int descriptor, void *bytes, size_t count, int64_t of
     return (int64_t)done;
 }
 
+int apus_file_direct_flags(void) { return O_DIRECT | O_DSYNC; }
+
 int apus_file_sync(int descriptor) { return checked(fsync(descriptor)); }
 
 int apus_file_sync_data(int descriptor) { return checked(fdatasync(descriptor)); }

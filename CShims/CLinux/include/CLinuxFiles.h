@@ -16,6 +16,8 @@ uint32_t apus_crc32c(uint32_t before, const void *bytes, size_t count);
 int apus_file_write_all(int descriptor, struct iovec *parts, int count, int64_t offset);
 // Returns the number of bytes read, which is less than `count` only at the end of the file.
 int64_t apus_file_read_all(int descriptor, void *bytes, size_t count, int64_t offset);
+// The flags of `open` for writes that bypass the page cache and are durable when they complete.
+int apus_file_direct_flags(void);
 int apus_file_sync(int descriptor);
 int apus_file_sync_data(int descriptor);
 int apus_file_truncate(int descriptor, int64_t size);

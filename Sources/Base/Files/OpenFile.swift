@@ -11,6 +11,8 @@ package struct OpenFile: ~Copyable {
         case reading
         /// Must exist.
         case writing
+        /// Must exist. Allows only `directWrite`. Some file systems refuse it.
+        case writingDirectly
         /// The file must not exist. Only its owner may read the new file.
         case creating
         /// May exist.
@@ -26,6 +28,7 @@ package struct OpenFile: ~Copyable {
             switch purpose {
             case .reading: O_RDONLY
             case .writing: O_RDWR
+            case .writingDirectly: O_WRONLY | apus_file_direct_flags()
             case .creating: O_RDWR | O_CREAT | O_EXCL
             case .locking: O_RDWR | O_CREAT
             }
@@ -60,6 +63,11 @@ package struct OpenFile: ~Copyable {
             return apus_file_write_all(descriptor, &part, 1, Int64(offset))
         }
         try check(code, "write")
+    }
+
+    /// Describes a write of whole blocks, without performing it.
+    package func directWrite(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> DirectWrite {
+        DirectWrite(descriptor: descriptor, bytes: bytes, offset: offset)
     }
 
     /// Reads `count` bytes starting at `offset`, or fewer at the end of the file.

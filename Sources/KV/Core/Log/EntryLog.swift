@@ -5,7 +5,7 @@ import Base
 /// ```
 ///   segment 7 [head | summary | group | group ...]  segment 8 [head | summary | group <- here
 /// ```
-/// Owned by one thread. It appends the queued batches as one group and fsyncs once, and only then
+/// Owned by one thread at a time. It appends the queued batches as one group and fsyncs once, and only then
 /// may anything act on them. Each segment begins with a summary of every range, so the oldest
 /// segments can be removed as soon as the state store or a later segment holds all their entries.
 /// Nothing is modified in place. After a failed write or fsync, the log must not be used again and
@@ -26,7 +26,7 @@ package final class EntryLog {
     package var byteCount: Int { sizes.reduce(0) { $0 + $1.size } }
     package var segmentCount: Int { sizes.count }
     /// Whether anything has been written since the last fsync.
-    package var isDirty: Bool { (sizes.last?.size ?? 0) > syncedSize }
+    package var isDirty: Bool { size > syncedSize }
 
     /// Opens the existing log or creates a new one. Check `damage` before using any range.
     package static func open(
@@ -65,26 +65,46 @@ package final class EntryLog {
     /// Writes the batches as one group. They survive a process crash on return, and a power failure
     /// after `sync`.
     package func append(_ batches: [LogBatch]) throws(StoreError) {
-        var parts: [UnsafeRawBufferPointer] = []
-        parts.reserveCapacity(batches.count + 2)
-        parts.append(UnsafeRawBufferPointer(start: nil, count: 0))
-        for batch in batches where batch.finish() > 0 { parts.append(batch.bytes) }
-        guard parts.count > 1 else { return }
-        let length = parts.reduce(0) { $0 + $1.count }
-        invariant(length <= Int(UInt32.max), "log group too large: \(length) bytes")
-        if let size = sizes.last?.size, size + length > segmentBytesMax, !isFresh {
-            try sync()
-            try beginSegment()
+        guard let parts = try prepare(batches) else { return }
+        try disk.append(parts)
+        advance(over: parts)
+    }
+
+    /// Has the effect of `append` and `sync`, but lets the disk do both in one step.
+    package func appendAndSync(_ batches: [LogBatch]) throws(StoreError) {
+        guard !isDirty, let parts = try prepare(batches) else {
+            try append(batches)
+            return try sync()
         }
-        for part in parts.dropFirst() { note(part) }
-        try write(&parts, length)
+        try disk.appendAndSync(parts)
+        advance(over: parts)
+        syncedSize = size
+    }
+
+    /// Starts `appendAndSync` without blocking. The caller performs the returned write, and must
+    /// call `finishStaged` before it uses the log again. Returns nil, and has no effect, if the
+    /// group needs more than that one write.
+    package func stage(_ batches: [LogBatch]) -> DirectWrite? {
+        let length = batches.reduce(0) { $0 + $1.finish() }
+        guard length > 0, !isDirty, !needsSegment(for: length) else { return nil }
+        let parts = group(batches, length)
+        guard let write = disk.stage(parts) else { return nil }
+        for batch in batches { note(batch.bytes) }
+        advance(over: parts)
+        return write
+    }
+
+    /// Takes the result of the staged write. Its batches are durable on return.
+    package func finishStaged(_ result: Int32) throws(StoreError) {
+        try disk.finishStaged(result)
+        syncedSize = size
     }
 
     /// Fsyncs everything appended so far.
     package func sync() throws(StoreError) {
         guard isDirty else { return }
         try disk.sync()
-        syncedSize = sizes.last?.size ?? 0
+        syncedSize = size
     }
 
     /// Whether an appended record may have made old segments unnecessary.
@@ -119,15 +139,19 @@ package final class EntryLog {
     /// start treats any fault as corruption.
     package func close() throws(StoreError) {
         try sync()
-        var parts = [UnsafeRawBufferPointer(start: nil, count: 0)]
-        try write(&parts, 0)
+        let parts = group([], 0)
+        try disk.append(parts)
+        advance(over: parts)
         try sync()
+        try disk.trim()
     }
 
     // MARK: Writing
 
     /// Whether the newest segment contains only its summary.
     private var isFresh = true
+    /// The size of the newest segment.
+    private var size: Int { sizes.last?.size ?? 0 }
 
     private func note(_ part: UnsafeRawBufferPointer) {
         let bytes = RawSpan(_unsafeBytes: part)
@@ -146,19 +170,41 @@ package final class EntryLog {
         }
     }
 
-    /// Writes one group. The first element of `parts` is replaced by the group's header.
-    private func write(
-        _ parts: inout [UnsafeRawBufferPointer], _ length: Int
-    ) throws(StoreError) {
-        let offset = sizes.last?.size ?? 0
-        let group = GroupHead(length: length, synced: syncedSize)
+    private func needsSegment(for length: Int) -> Bool {
+        size + length > segmentBytesMax && !isFresh
+    }
+
+    /// Makes room for the batches and applies their records to the table. Returns the parts of
+    /// their group, or nil if they are empty.
+    private func prepare(_ batches: [LogBatch]) throws(StoreError) -> [UnsafeRawBufferPointer]? {
+        let length = batches.reduce(0) { $0 + $1.finish() }
+        guard length > 0 else { return nil }
+        invariant(length <= Int(UInt32.max), "log group too large: \(length) bytes")
+        if needsSegment(for: length) {
+            try sync()
+            try disk.trim()
+            try beginSegment()
+        }
+        for batch in batches { note(batch.bytes) }
+        return group(batches, length)
+    }
+
+    /// The parts of the next group: header, batches and trailer. They are valid until the next
+    /// call.
+    private func group(_ batches: [LogBatch], _ length: Int) -> [UnsafeRawBufferPointer] {
         head.removeAll()
-        group.encode(at: offset, seed: seed, into: &head)
+        GroupHead(length: length, synced: syncedSize).encode(at: size, seed: seed, into: &head)
         head.append(GroupHead.trailer)
-        parts[0] = UnsafeRawBufferPointer(rebasing: head.bytes.prefix(GroupHead.byteCount))
+        var parts: [UnsafeRawBufferPointer] = []
+        parts.reserveCapacity(batches.count + 2)
+        parts.append(UnsafeRawBufferPointer(rebasing: head.bytes.prefix(GroupHead.byteCount)))
+        for batch in batches where !batch.isEmpty { parts.append(batch.bytes) }
         parts.append(UnsafeRawBufferPointer(rebasing: head.bytes.suffix(GroupHead.trailer.count)))
-        try disk.append(parts)
-        sizes[sizes.count - 1].size = offset + group.totalCount
+        return parts
+    }
+
+    private func advance(over parts: [UnsafeRawBufferPointer]) {
+        sizes[sizes.count - 1].size += parts.reduce(0) { $0 + $1.count }
         isFresh = false
     }
 

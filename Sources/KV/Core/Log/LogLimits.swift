@@ -6,6 +6,12 @@ package enum LogLimits {
     package static let groupBytesMax = 8 << 20
     /// The most batches in one write, chosen to fit one vectored write.
     package static let groupBatchesMax = 1_000
+    /// The largest group that bypasses the page cache.
+    package static let directBytesMax = 256 << 10
+    /// The largest group that is written over zeros, and that the cluster loop writes itself.
+    package static let smallGroupBytesMax = 16 << 10
+    /// The zeros that are written ahead when a small group reaches the end of the file.
+    package static let zeroStepBytes = 256 << 10
     /// No further batch is accepted once this many bytes wait for the writer. The new batch's own
     /// size is not considered, so small batches cannot starve a large one. Together with the group
     /// being written, this bounds the log's memory, except during recovery.

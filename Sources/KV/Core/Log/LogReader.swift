@@ -39,7 +39,9 @@ struct LogReader {
     // MARK: One segment
 
     private mutating func readSegment(_ number: UInt64, isNewest: Bool) throws(StoreError) {
-        let bytes = try disk.read(number)
+        var bytes = try disk.read(number)
+        // Zeros are written ahead of the groups, and every group ends with a byte that is not zero.
+        bytes.removeLast(bytes.count - (bytes.lastIndex { $0 != 0 }.map { $0 + 1 } ?? 0))
         let reader = SegmentReader(number: number, identity: identity)
         guard let fault = try readAll(bytes.span.bytes, reader) else {
             sizes.append((number, bytes.count))

@@ -6,15 +6,16 @@ import Base
 /// created, so that the disk fills up between segments rather than in the middle of one.
 package final class FileDisk: LogDisk {
     private let folder: String
-    private var newest: OpenFile?
-    /// Size of the newest segment.
-    private var size = 0
+    private let writesDirectly: Bool
+    private var newest: SegmentFile?
     /// Deleting a large file can take the disk a tenth of a second. The log does not wait for it.
     private let deletions = BlockingPool(threadCount: 1, queueLimit: 1_024)
 
-    /// The folder must exist.
-    package init(folder: String) {
+    /// The folder must exist. Without `writesDirectly`, the disk behaves as it does on a file
+    /// system that refuses direct writes.
+    package init(folder: String, writesDirectly: Bool = true) {
         self.folder = folder
+        self.writesDirectly = writesDirectly
         for path in removedPaths { delete(path) }
     }
 
@@ -56,23 +57,34 @@ package final class FileDisk: LogDisk {
         try attempt { () throws(FileError) in
             let file = try OpenFile(path(of: segment), for: .creating)
             try self.reserve(max(reserve, bytes.count), for: file)
-            try file.write(bytes, at: 0)
-            try file.sync()
+            let opened = SegmentFile(file, reserved: reserve, writesDirectly: writesDirectly)
+            try bytes.span.withUnsafeBytes { part throws(FileError) in try opened.append([part]) }
+            try opened.sync()
             try Directory.sync(folder)
-            newest = consume file
-            size = bytes.count
+            newest = opened
         }
     }
 
     package func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError) {
-        try attempt { () throws(FileError) in
-            try newest?.write(parts, at: size)
-            size += parts.reduce(0) { $0 + $1.count }
-        }
+        try attempt { () throws(FileError) in try newest?.append(parts) }
     }
 
     package func sync() throws(StoreError) {
         try attempt { () throws(FileError) in try newest?.syncData() }
+    }
+
+    package func appendAndSync(_ parts: [UnsafeRawBufferPointer]) throws(StoreError) {
+        try attempt { () throws(FileError) in try newest?.appendAndSync(parts) }
+    }
+
+    package func stage(_ parts: [UnsafeRawBufferPointer]) -> DirectWrite? { newest?.stage(parts) }
+
+    package func finishStaged(_ result: Int32) throws(StoreError) {
+        try attempt { () throws(FileError) in try newest?.finishStaged(result) }
+    }
+
+    package func trim() throws(StoreError) {
+        try attempt { () throws(FileError) in try newest?.trim() }
     }
 
     package func truncate(_ segment: UInt64, to size: Int) throws(StoreError) {

@@ -1,27 +1,39 @@
 import Base
+import EventLoops
 
-/// The thread that writes the entry log. It does group commit: all queued batches are written with
-/// one write and one fsync, whichever ranges and loops they came from.
+/// Writes the entry log. It does group commit: all queued batches are written with one write and
+/// one fsync, whichever ranges they came from.
 ///
 /// ```
-///   loop 1  submit ->  |batch|batch|batch|  -> append, sync ->  onComplete(batch), in order
-///   loop 2  submit ->
+///   submit ------------> |batch|batch| -> thread: append, sync -> onComplete(batch), in order
+///   enqueue, startWrite ->      "      -> WriteRing: one direct write -> takeWritten
 /// ```
+/// The second path saves the wake-ups of the thread. The cluster loop takes it for small groups,
+/// and leaves everything that blocks to the thread. `Queue.isDraining` gives the log to one of the
+/// two at a time.
+///
 /// Bounded by `LogLimits.waitingBytesMax`. Batches are returned through `onComplete`, which runs on
 /// the writer's thread and passes each to the loop that submitted it. A failed write or fsync is
 /// never retried, since the kernel may have discarded the unwritten data. `onFailure` exits the
 /// process instead.
 package final class LogWriter: @unchecked Sendable {
-    // Safe to share: the queue and the status are guarded; the log belongs to the one thread.
+    // Safe to share: the queue and the status are guarded; the log and the fields about
+    // writes belong to the thread that set `isDraining`.
 
     /// The batches that have been submitted but not started.
     private struct Queue {
         var waiting: [Waiting] = []
         var byteCount = 0
-        /// Whether the thread is draining the queue or has been scheduled to.
+        /// Whether the log is in use: the thread is draining the queue or has been scheduled to, or
+        /// a ring is writing.
         var isDraining = false
         var isClosed = false
         var hasFailed = false
+
+        mutating func removeFirst(_ count: Int) {
+            for index in 0..<count { byteCount -= waiting[index].byteCount }
+            waiting.removeFirst(count)
+        }
     }
 
     private struct Waiting {
@@ -29,6 +41,17 @@ package final class LogWriter: @unchecked Sendable {
         var byteCount: Int
         var isDurable: Bool
     }
+
+    /// A group that a ring is writing.
+    private struct RingWrite {
+        var ring: WriteRing
+        var group: [Waiting]
+        var start: Instant
+    }
+
+    /// A ring is used only this soon after the last sync. Submitting a write can block while the
+    /// file system's journal waits for the disk, and a recent sync shows that the disk responds.
+    private static let ringPauseMax = Duration.milliseconds(100)
 
     /// The size of the log, and the ranges that need a checkpoint before the oldest segment can be
     /// removed.
@@ -42,7 +65,10 @@ package final class LogWriter: @unchecked Sendable {
     private let log: EntryLog
     /// The minimum time between the starts of two fsyncs.
     private let syncInterval: Duration
-    private var nextSync = Instant.zero
+    /// The start of the last sync, or nil before the first.
+    private var lastSync: Instant?
+    /// Only the loop that calls `startWrite` uses this, and `stop` after that loop has exited.
+    private var ringWrite: RingWrite?
     private let now: @Sendable () -> Instant
     private let onComplete: @Sendable (LogBatch) -> Void
     private let onFailure: @Sendable (StoreError) -> Void
@@ -86,19 +112,21 @@ package final class LogWriter: @unchecked Sendable {
     /// Submits a batch. Returns false if the queue is full (retry when a batch completes) or the
     /// writer has stopped. The caller then still owns the batch.
     package func submit(_ batch: LogBatch) -> Bool {
+        guard enqueue(batch) else { return false }
+        if claimLog() { wakeThread() }
+        return true
+    }
+
+    /// Like `submit`, but the batch may wait until the next `startWrite`.
+    package func enqueue(_ batch: LogBatch) -> Bool {
         let size = batch.finish()
         let waiting = Waiting(batch: batch, byteCount: size, isDurable: batch.isDurable)
-        var isIdle = false
-        let isTaken = queue.withLock { queue in
+        return queue.withLock { queue in
             guard !queue.isClosed, queue.byteCount < LogLimits.waitingBytesMax else { return false }
             queue.waiting.append(waiting)
             queue.byteCount += size
-            isIdle = !queue.isDraining
-            queue.isDraining = true
             return true
         }
-        if isIdle { _ = thread.submit { self.drain() } }
-        return isTaken
     }
 
     /// Writes the queued batches, stops the thread and closes the log. Must not be called from
@@ -106,9 +134,73 @@ package final class LogWriter: @unchecked Sendable {
     package func stop() {
         queue.withLock { $0.isClosed = true }
         thread.stop()
+        if let write = ringWrite {
+            guard let result = write.ring.takeResult(waiting: true) else { return }
+            for batch in finishRingWrite(write, result) { onComplete(batch) }
+        }
         // The thread has stopped, so write here whatever it had not started.
-        guard drain() else { return }
+        guard !queue.withLock({ $0.hasFailed }), drain() else { return }
         do throws(StoreError) { try log.close() } catch { onFailure(error) }
+    }
+
+    /// Takes the log if batches are queued and nothing else is writing.
+    private func claimLog() -> Bool {
+        queue.withLock { queue in
+            guard !queue.isDraining, !queue.waiting.isEmpty else { return false }
+            queue.isDraining = true
+            return true
+        }
+    }
+
+    private func wakeThread() { _ = thread.submit { self.drain() } }
+
+    // MARK: The cluster loop
+
+    /// Starts to write the queued batches, unless a write is in progress. Call it in every turn,
+    /// after `takeWritten`. Only one loop may do so.
+    package func startWrite(on ring: WriteRing?) {
+        guard ringWrite == nil, claimLog() else { return }
+        let start = now()
+        guard let ring, ring.isUsable, syncInterval == .zero, let lastSync,
+            start < lastSync + Self.ringPauseMax
+        else { return wakeThread() }
+        let group = queue.withLock { $0.byteCount > LogLimits.smallGroupBytesMax ? [] : $0.waiting }
+        guard group.allSatisfy(\.isDurable), let staged = log.stage(group.map(\.batch)) else {
+            return wakeThread()
+        }
+        queue.withLock { $0.removeFirst(group.count) }
+        let write = RingWrite(ring: ring, group: group, start: start)
+        if ring.start(staged) {
+            ringWrite = write
+        } else {
+            // This blocks the loop once. The ring is not used again.
+            for batch in finishRingWrite(write, staged.perform()) { onComplete(batch) }
+        }
+    }
+
+    /// The batches that the ring has made durable since the last call. They follow all batches that
+    /// were passed to `onComplete` before the last `startWrite`.
+    package func takeWritten() -> [LogBatch] {
+        guard let write = ringWrite, let result = write.ring.takeResult() else { return [] }
+        return finishRingWrite(write, result)
+    }
+
+    private func finishRingWrite(_ write: RingWrite, _ result: Int32) -> [LogBatch] {
+        ringWrite = nil
+        do throws(StoreError) {
+            try log.finishStaged(result)
+        } catch {
+            fail(error)
+            return []
+        }
+        recordWrite(write.group)
+        recordSync(since: write.start)
+        if log.hasCompacted {
+            wakeThread()
+        } else {
+            queue.withLock { $0.isDraining = false }
+        }
+        return write.group.map(\.batch)
     }
 
     // MARK: The writer's thread
@@ -116,24 +208,30 @@ package final class LogWriter: @unchecked Sendable {
     /// Writes groups until the queue is empty. Returns false if the log has failed.
     @discardableResult
     private func drain() -> Bool {
-        while true {
-            if syncInterval > .zero { BlockingPool.pause(nextSync - now()) }
-            guard let group = nextGroup() else { break }
-            do throws(StoreError) {
-                try write(group)
-            } catch {
-                queue.withLock { queue in
-                    queue = Queue()
-                    queue.isClosed = true
-                    // This prevents the thread from being scheduled again.
-                    queue.isDraining = true
-                    queue.hasFailed = true
+        do throws(StoreError) {
+            while true {
+                try removeSegments()
+                if syncInterval > .zero, let lastSync {
+                    BlockingPool.pause(lastSync + syncInterval - now())
                 }
-                onFailure(error)
-                return false
+                guard let group = nextGroup() else { return true }
+                try write(group)
             }
+        } catch {
+            fail(error)
+            return false
         }
-        return !queue.withLock { $0.hasFailed }
+    }
+
+    private func fail(_ error: StoreError) {
+        queue.withLock { queue in
+            queue = Queue()
+            queue.isClosed = true
+            // This prevents the log from being claimed again.
+            queue.isDraining = true
+            queue.hasFailed = true
+        }
+        onFailure(error)
     }
 
     private func nextGroup() -> [Waiting]? {
@@ -151,32 +249,48 @@ package final class LogWriter: @unchecked Sendable {
                 count += 1
             }
             let group = Array(queue.waiting.prefix(count))
-            queue.waiting.removeFirst(count)
-            queue.byteCount -= size
+            queue.removeFirst(count)
             return group
         }
     }
 
     private func write(_ group: [Waiting]) throws(StoreError) {
-        try log.append(group.map(\.batch))
-        metrics.recordGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
-        currentSize.publish(0, UInt64(log.byteCount))
-        complete(group, isDurable: false)
-        if group.contains(where: \.isDurable) {
-            let start = now()
-            if syncInterval > .zero { nextSync = start + syncInterval }
+        var start = now()
+        if group.allSatisfy(\.isDurable) {
+            try log.appendAndSync(group.map(\.batch))
+            recordWrite(group)
+        } else {
+            try log.append(group.map(\.batch))
+            recordWrite(group)
+            complete(group, isDurable: false)
+            guard group.contains(where: \.isDurable) else { return }
+            start = now()
             try log.sync()
-            let length = now().nanoseconds(since: start)
-            syncTimes.withLock { $0.record(nanoseconds: length) }
-            metrics.recordSync()
-            complete(group, isDurable: true)
         }
+        recordSync(since: start)
+        complete(group, isDurable: true)
+    }
+
+    /// Removes the segments that the last group made unnecessary, and updates the status.
+    private func removeSegments() throws(StoreError) {
         if log.hasCompacted {
             try log.removeCovered()
             updateStatus()
         } else if log.segmentCount != status.segmentCount {
             updateStatus()
         }
+    }
+
+    private func recordWrite(_ group: [Waiting]) {
+        metrics.recordGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
+        currentSize.publish(0, UInt64(log.byteCount))
+    }
+
+    private func recordSync(since start: Instant) {
+        lastSync = start
+        let length = now().nanoseconds(since: start)
+        syncTimes.withLock { $0.record(nanoseconds: length) }
+        metrics.recordSync()
     }
 
     private func complete(_ group: [Waiting], isDurable: Bool) {
@@ -196,7 +310,8 @@ package final class LogWriter: @unchecked Sendable {
     }
 }
 
-/// The log writer's counters. Its thread writes them, and any thread may read them.
+/// The log writer's counters. The thread that has the log writes them, and any thread may read
+/// them.
 package struct LogMetrics: ~Copyable, Sendable {
     private let cells = AtomicCells(count: 4)
 

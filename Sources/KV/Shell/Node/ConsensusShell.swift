@@ -9,8 +9,7 @@ import EventLoops
 /// passes batches between the machine and the log writer, and ticks the machine. It holds no
 /// policy.
 package final class ConsensusShell: LoopHandler, LinkOwner {
-    /// Submits finished batches to the writer thread, and queues those that the writer has no room
-    /// for.
+    /// Passes finished batches to the log writer, and queues those that it has no room for.
     private final class LogSubmitter: LogPort {
         let log: LogWriter
         var waiting: [LogBatch] = []
@@ -18,13 +17,13 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         init(_ log: LogWriter) { self.log = log }
 
         func write(_ batch: LogBatch) {
-            if !waiting.isEmpty || !log.submit(batch) { waiting.append(batch) }
+            if !waiting.isEmpty || !log.enqueue(batch) { waiting.append(batch) }
         }
 
         func retry() {
             var done = 0
             for batch in waiting {
-                guard log.submit(batch) else { break }
+                guard log.enqueue(batch) else { break }
                 done += 1
             }
             waiting.removeFirst(done)
@@ -36,6 +35,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private let node: NodeID
     private let store: NodeStore
     private let logPort: LogSubmitter
+    /// Writes small groups without the writer's thread. Nil if the loops do not use io_uring.
+    private let ring: WriteRing?
     private let stage: SnapshotStageClient
     private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
@@ -58,6 +59,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.node = node
         self.store = store
         logPort = LogSubmitter(store.log)
+        ring = loop.pollerKind == .uring ? WriteRing(waking: loop.handle) : nil
         stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
             address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
@@ -150,9 +152,11 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     package func turnEnding() {
         for (_, batch) in store.written.take(loop.worker) { machine.complete(batch) }
+        for batch in store.log.takeWritten() { machine.complete(batch) }
         stage.deliver(to: machine)
         logPort.retry()
         machine.endTurn(now: loop.now)
+        store.log.startWrite(on: ring)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)
