@@ -61,7 +61,14 @@ package enum MessageRecord {
     /// Identifies the publisher's session, for No Local and for ordered shared subscriptions.
     @usableFromInline
     package static func publisherHash(tenant: [UInt8], clientID: [UInt8]) -> UInt64 {
-        BucketHash.hash(tenant + [0] + clientID)
+        let count = tenant.count + 1 + clientID.count
+        return withUnsafeTemporaryAllocation(byteCount: count, alignment: 1) { joined in
+            tenant.withUnsafeBytes { joined.copyMemory(from: $0) }
+            joined[tenant.count] = 0
+            let rest = UnsafeMutableRawBufferPointer(rebasing: joined[(tenant.count + 1)...])
+            clientID.withUnsafeBytes { rest.copyMemory(from: $0) }
+            return BucketHash.hash(UnsafeRawBufferPointer(rebasing: joined[..<count]))
+        }
     }
 }
 
