@@ -193,20 +193,17 @@ struct LocalRouteRangesTests {
         #expect(zip(clients, clients.dropFirst()).count { $0 != $1 } == 19)
     }
 
-    @Test("a frequent topic is cached, and few one-off topics are")
+    @Test("a topic is cached on its second miss, and few one-off topics are cached")
     func kept() throws {
         let bench = LocalRouteBench(seed: 1)
         for number in 0..<160 {
             try #require(bench.plan(Array("t1".utf8), Array("a/\(number)".utf8))).plan.release()
         }
-        #expect(bench.cache.count == 10)
-        var isHit = false
-        for _ in 0..<17 {
-            let found = try #require(bench.plan(Array("t1".utf8), Array("b".utf8)))
-            isHit = found.isHit
-            found.plan.release()
+        #expect(bench.cache.count <= 1)
+        for number in 0..<160 {
+            try #require(bench.plan(Array("t1".utf8), Array("a/\(number)".utf8))).plan.release()
         }
-        #expect(isHit)
+        #expect(bench.cache.count == 160)
         #expect(bench.cache.metrics.queries == 0)
     }
 }

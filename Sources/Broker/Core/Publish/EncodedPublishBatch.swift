@@ -10,13 +10,15 @@ import Policy
 ///   | record size 4 | packet size 4 | count 2 | version 1 | QoS 1 |
 ///   | record with empty payload | PUBLISH | PUBLISH | ...
 /// ```
-/// The packets are stored as the publisher sent them. They differ only in packet ID and payload,
-/// and have no properties.
+/// The packets are stored as the publisher sent them. They differ only in topic, packet ID and
+/// payload, and have no properties. The topic in the record is not used.
 struct EncodedPublishBatch {
     private static var headerSize: Int { 12 }
 
     /// The offsets of one packet's parts in `packets`.
     struct Packet {
+        /// The topic name, including its two length bytes.
+        var topic: Range<Int>
         /// 0 for QoS 0.
         var packetID: Int
         var payload: Int
@@ -68,7 +70,7 @@ struct EncodedPublishBatch {
                 header.body.count >= 2
             else { return false }
             let packet = packet(header)
-            guard packet.payload <= packet.end else { return false }
+            guard packet.payload <= packet.end, packet.topic.count > 2 else { return false }
             start = packet.end
             found &+= 1
         }
@@ -125,7 +127,7 @@ struct EncodedPublishBatch {
         let topicEnd = topic &+ 2 &+ Int(UInt16(bigEndian: size))
         let hasID = qos != .atMostOnce
         return Packet(
-            packetID: hasID ? topicEnd : 0,
+            topic: topic..<topicEnd, packetID: hasID ? topicEnd : 0,
             payload: topicEnd &+ (hasID ? 2 : 0) &+ (version == .v5 ? 1 : 0), end: header.body.end)
     }
 
@@ -135,6 +137,7 @@ struct EncodedPublishBatch {
         while let packet = packet(at: start) {
             start = packet.end
             var message = Message(record: record, tenant: tenant)
+            message.topic = UnsafeRawBufferPointer(rebasing: packets[packet.topic])
             message.payload = UnsafeRawBufferPointer(
                 rebasing: packets[packet.payload..<packet.end])
             body(&message)

@@ -20,6 +20,11 @@ struct RepeatedPublishCache {
     /// The receivers of the packets. Valid while the route cache's change counter equals `changes`.
     private(set) var plan: RoutePlan?
     private(set) var changes: UInt64 = 0
+    /// Whether a batch may continue with other topics. True if the last two lookups found the same
+    /// receivers, so that a client whose topics have different receivers pays for no failed attempt.
+    private(set) var mixesTopics = false
+    /// The fingerprint of the last plan, which may belong to an earlier read.
+    private var fingerprint: UInt32 = 0
 
     @inline(__always)
     mutating func begin(_ packet: PublishPacket) {
@@ -36,10 +41,12 @@ struct RepeatedPublishCache {
     mutating func remember(_ plan: RoutePlan, at changes: UInt64) {
         self.plan = plan
         self.changes = changes
+        mixesTopics = plan.fingerprint == fingerprint
+        fingerprint = plan.fingerprint
     }
 }
 
-/// A packet in the input that may start a batch of same-topic publishes.
+/// A packet in the input that may start a batch of publishes.
 struct PublishBatchStart {
     let header: FixedHeader
     /// The offset at which the packet begins.
@@ -51,7 +58,7 @@ struct PublishBatchStart {
 }
 
 /// Consecutive PUBLISH packets in one read that differ from the cached first packet only in packet
-/// ID and payload.
+/// ID and payload, or also in a topic that has the same receivers.
 struct PublishBatch {
     var count = 0
     /// The offset just past the last packet.

@@ -228,7 +228,10 @@ extension Worker {
         }
     }
 
-    private func refusal(
+    /// Checks a packet with the given topic. Has no effect on the client unless an authorizer is
+    /// asked or the rules have just changed.
+    @inline(__always)
+    func refusal(
         of packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> PublishRefusal? {
@@ -251,6 +254,7 @@ extension Worker {
         return accessRefusal(topic, packet, session, index)
     }
 
+    @inline(__always)
     private func isWithinLimits(
         _ topic: UnsafeRawBufferPointer, _ tenant: UnsafeMutablePointer<TenantRecord>
     ) -> Bool {

@@ -5,7 +5,8 @@ import Policy
 
 /// Fast path for consecutive PUBLISH packets in one read that differ only in packet id and payload,
 /// when no subscriber needs per-message handling. The packets are copied as a batch. At QoS 1 and 2
-/// they are also acknowledged as a batch.
+/// they are also acknowledged as a batch. Their topics may differ too if they have the same
+/// receivers; see `Worker+BatchTopics`.
 ///
 /// ```
 ///   read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH b ...
@@ -34,6 +35,7 @@ extension Worker {
         guard let plan = run.plan, !plan.isEmpty, run.changes == routing.changes, allowsBatching,
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
+        guard run.mixesTopics || repeatsTopic(start.header, bytes, session) else { return nil }
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
             return copyBatch(start, bytes, plan, session, index)
         }
@@ -44,6 +46,12 @@ extension Worker {
         // themselves.
         plan.groups[0].turn = turn
         return nil
+    }
+
+    private func repeatsTopic(
+        _ header: FixedHeader, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
+    ) -> Bool {
+        PublishPacket.decode(header, bytes, session.pointee.windows.version, like: run.first) != nil
     }
 
     private func copyBatch(
@@ -122,10 +130,19 @@ extension Worker {
         var batch = PublishBatch(end: start.offset)
         var header = start.header
         let readAt = LatencyMetrics.stamp(now)
+        // A packet with the topic that was accepted last.
+        var model = run.first
         while batch.count < countMax, header.totalSize <= sizeMax,
-            batch.end &+ header.totalSize <= endMax,
-            let packet = PublishPacket.decode(header, bytes, version, like: run.first)
+            batch.end &+ header.totalSize <= endMax
         {
+            guard let packet = PublishPacket.decode(header, bytes, version, like: model) else {
+                // Try once more with the packet's own topic, unless that has just been tried.
+                guard model.topic.offset != header.body.offset &+ 2,
+                    let topic = batchTopic(of: header, bytes, session)
+                else { break }
+                model.topic = topic
+                continue
+            }
             if qos != .atMostOnce {
                 let isPassed = session.pointee.windows.passInbound(
                     packetID: packet.packetID, qos: qos, isDone: !waits, readAt: readAt)
@@ -258,8 +275,8 @@ extension Worker {
         }
     }
 
-    /// Calls `body` with the fields that all packets of the batch share, as a message without
-    /// payload.
+    /// Calls `body` with the fields that all packets of the batch share, as a message with the
+    /// topic of `run.first` and without payload.
     func withCommonMessage(
         _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>, _ body: (inout Message) -> Void
     ) {

@@ -1,6 +1,7 @@
 import Base
 import Dist
 import KV
+import Policy
 
 /// Finds the delivery plan of a topic: in the cache, in local `dist` replicas, or by queries.
 ///
@@ -46,6 +47,14 @@ struct RouteResolver: ~Copyable {
         cache.lookup(tenant: UInt32(bitPattern: message.tenant.index), topic: message.topicName)
     }
 
+    /// Whether the topic's cached plan has the same receivers as `plan`. Does not affect `changes`.
+    @inline(__always)
+    mutating func isCached(
+        _ topic: UnsafeRawBufferPointer, of tenant: TenantSlot, with plan: RoutePlan
+    ) -> Bool {
+        cache.isCached(tenant: UInt32(bitPattern: tenant.index), topic: topic, with: plan)
+    }
+
     mutating func applyPatch(_ body: RawSpan, from home: WorkerAddress) {
         cache.applyPatch(body, from: home)
     }
@@ -76,7 +85,8 @@ struct RouteResolver: ~Copyable {
             homeChanges = host.homeChanges
             localRanges = host.homes(of: .dist).flatMap { LocalRouteRanges($0) }
         }
-        guard let localRanges, !client.queriesLeadersForRoutes else { return nil }
+        cache.resolvesLocally = localRanges != nil && !client.queriesLeadersForRoutes
+        guard cache.resolvesLocally, let localRanges else { return nil }
         return cache.respond(
             tenant: UInt32(bitPattern: message.tenant.index),
             tenantName: tenants.name(of: message.tenant), topic: message.topicName,

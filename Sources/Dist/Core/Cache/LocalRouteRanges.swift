@@ -92,10 +92,6 @@ package final class LocalRouteRanges {
 /// Such a plan may be newer than the patches received so far. Patches that the plan already
 /// reflects have no net effect once the last of them has been applied.
 extension RouteCache {
-    /// Only one in this many locally resolved topics gets a cache entry. A frequent topic soon gets
-    /// one, while topics that occur only once evict few entries.
-    static var responsesPerEntry: UInt64 { 16 }
-
     /// Returns the plan for a topic that missed the cache. The caller owns the returned reference.
     /// Returns nil if the topic has so many filters or receivers that it must be queried in pages.
     package mutating func respond(
@@ -110,7 +106,7 @@ extension RouteCache {
         metrics.responses += 1
         guard let plan = sharedPlan(ranges) else { return nil }
         plan.retain()
-        if metrics.responses % Self.responsesPerEntry == 0 {
+        if admission.admits(tenant: tenant, topic: topic) {
             tenants.learn(tenantName, tenant)
             plan.retain()
             insert(tenant, topic, plan)
@@ -132,7 +128,7 @@ extension RouteCache {
         makeRoomForShared()
         let position = matched.withUnsafeBytes { hasher.hash($0, salt: metrics.responses) }
         draft.spreadTurns(position)
-        let plan = draft.plan(own: own)
+        let plan = interned.intern(draft.plan(own: own))
         keep(plan)
         matched.withUnsafeBytes { shared.insert($0, plan) }
         return plan

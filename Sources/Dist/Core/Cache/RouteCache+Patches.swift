@@ -188,6 +188,25 @@ extension RouteCache {
         return true
     }
 
+    /// Whether a ready entry is so many wildcard patches behind that it should be resolved again.
+    /// Large plans are kept, because resolving them may need a query.
+    func isCheaperToResolve(_ entry: UInt32) -> Bool {
+        resolvesLocally && wildcardSequence - checked(entry) > Self.localCatchUpMax
+            && plan(entry).byteCount <= limits.patchedPlanBytesMax
+    }
+
+    /// Marks a ready entry as checked if none of the newer wildcard patches matches its topic.
+    /// Otherwise returns false and changes nothing.
+    @usableFromInline
+    mutating func skipUnrelatedPatches(_ entry: UInt32) -> Bool {
+        let since = checked(entry)
+        guard wildcardSequence - since <= Self.ringSize, !isCheaperToResolve(entry),
+            patches(since: since, tenant: tenant(entry), topic: topic(entry)).isEmpty
+        else { return false }
+        setChecked(entry)
+        return true
+    }
+
     /// Returns the patches after number `since` whose filter matches a topic, oldest first.
     func patches(
         since: UInt64, tenant: UInt32, topic: UnsafeRawBufferPointer

@@ -271,10 +271,11 @@ extension RouteCache {
         return .done
     }
 
-    /// Gives an entry a plan that is not shared with other entries.
+    /// Gives an entry the plan that a draft describes.
     mutating func setPlan(_ entry: UInt32, _ draft: inout PlanDraft) {
         draft.spreadTurns(hasher.hash(topic(entry), salt: changes))
-        setPlan(entry, draft.plan(own: own))
+        let plan = interned.intern(draft.plan(own: own))
+        setPlan(entry, plan)
     }
 }
 

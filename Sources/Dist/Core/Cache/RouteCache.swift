@@ -90,6 +90,9 @@ package struct RouteCache: ~Copyable {
     /// is queried again.
     static var ringSize: UInt64 { 256 }
 
+    /// Comparing a topic with more wildcard patches than this costs more than resolving it locally.
+    static var localCatchUpMax: UInt64 { 16 }
+
     package let own: WorkerAddress
     let limits: RouteCacheLimits
     @usableFromInline let hasher: TableHash
@@ -108,8 +111,10 @@ package struct RouteCache: ~Copyable {
     /// The plans cached by filter set, and scratch state for resolving topics from local state
     /// machines.
     var shared: SharedPlans
+    var admission: AdmissionFilter
     var matched: [MatchedFilter] = []
     var responseWriter = ByteWriter(capacity: 256)
+    var interned: InternedPlans
     var queries = QueryTable()
     /// The query that currently requests single-page responses, if any.
     var singlePageQuery: QueryID?
@@ -118,6 +123,8 @@ package struct RouteCache: ~Copyable {
     /// nothing about those responses. Changes then arrive through `invalidate`, and drop the plans
     /// that they affect.
     package var appliesPatches = true
+    /// Whether the last miss could be resolved by direct calls. It affects only costs.
+    package var resolvesLocally = false
     /// Whether `invalidate` affected the topic of the query that completed last, while that query
     /// was open. Its plan may then lack the change.
     package internal(set) var isLastPlanOutdated = false
@@ -133,6 +140,8 @@ package struct RouteCache: ~Copyable {
         self.limits = limits
         hasher = TableHash(seed: seed)
         shared = SharedPlans(hasher: hasher)
+        admission = AdmissionFilter(hasher: hasher)
+        interned = InternedPlans(hasher: hasher)
     }
 
     deinit {
@@ -145,7 +154,7 @@ package struct RouteCache: ~Copyable {
     /// Topics in the cache.
     package var count: Int { index.count }
     package var byteCount: Int {
-        arena.liveBytes + index.byteCount + planBytes + shared.byteCount
+        arena.liveBytes + index.byteCount + planBytes + shared.byteCount + admission.byteCount
     }
 
     // MARK: Lookup
@@ -168,6 +177,27 @@ package struct RouteCache: ~Copyable {
             return .hit(plan(block))
         }
         return lookupSlowly(entry)
+    }
+
+    /// Whether `lookup` would return a plan with the same receivers as `expected`. Unlike `lookup`,
+    /// this never replaces or drops a plan, so `expected` stays valid.
+    @inlinable @inline(__always)
+    package mutating func isCached(
+        tenant: UInt32, topic: UnsafeRawBufferPointer, with expected: RoutePlan
+    ) -> Bool {
+        let blocks = arena.view
+        let entry = find(tenant, topic, blocks)
+        if entry == 0 { return false }
+        let block = blocks[entry]
+        guard block.load(fromByteOffset: Entry.state, as: UInt8.self) == Entry.ready,
+            plan(block).hasSameReceivers(as: expected),
+            block.load(fromByteOffset: Entry.checked, as: UInt64.self) == wildcardSequence
+                || skipUnrelatedPatches(entry)
+        else { return false }
+        if block.load(fromByteOffset: Entry.used, as: UInt8.self) == 0 {
+            block.storeBytes(of: 1, toByteOffset: Entry.used, as: UInt8.self)
+        }
+        return true
     }
 
     func find(_ tenant: UInt32, _ topic: UnsafeRawBufferPointer) -> UInt32 {
@@ -209,7 +239,7 @@ package struct RouteCache: ~Copyable {
     @usableFromInline
     mutating func lookupSlowly(_ entry: UInt32) -> RouteLookup {
         if state(entry) == Entry.pending { return .pending(QueryID(value(entry))) }
-        guard catchUp(entry) else {
+        guard !isCheaperToResolve(entry), catchUp(entry) else {
             drop(entry)
             return .miss
         }

@@ -31,6 +31,8 @@ package struct RoutePlan {
         @usableFromInline var groupsOffset: UInt32 = 0
         @usableFromInline var membersOffset: UInt32 = 0
         @usableFromInline var stringsOffset: UInt32 = 0
+        /// Set by `InternedPlans`.
+        @usableFromInline var fingerprint: UInt32 = 0
 
         init() {}
     }
