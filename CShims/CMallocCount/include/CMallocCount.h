@@ -24,6 +24,11 @@ bool CMallocCount_countsAllocations(void);
 /// runtime. Calls within the runtime library are not counted. Returns the previous setting.
 bool CMallocCount_countReferences(bool isOn);
 
+/// Makes the calling thread's wall, boot and monotonic clocks start at a fixed time and advance by
+/// 2 µs with each read, or returns to the real clocks. CPU time clocks are not affected. Has no
+/// effect under a sanitizer.
+void CMallocCount_useVirtualClock(bool isOn);
+
 /// Opens the CPU's user-space instruction counter for the calling thread. Returns -1 if the counter
 /// is unavailable or access is denied.
 int CMallocCount_openInstructions(void);

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import CMallocCount
 import EventLoops
 import Glibc
 import MQTT
@@ -7,6 +8,7 @@ import Policy
 
 /// A node whose loops are driven manually on one thread, with clients on real sockets. It covers
 /// the whole path of a packet without threads or waiting, so every run does the same work.
+/// The thread has a virtual clock while the fixture exists, so timers fire at the same points too.
 ///
 /// Each step sends, runs one turn of every loop, and reads. The clients cost one system call in
 /// each direction per batch, and nothing per message.
@@ -19,6 +21,8 @@ final class WorkerFixture {
     init(workers: Int, settings: [String: String] = [:]) {
         path = "/tmp/apus-bench-\(getpid())-\(Self.stageCount)"
         Self.stageCount += 1
+        Self.liveCount += 1
+        if Self.liveCount == 1 { CMallocCount_useVirtualClock(true) }
         do {
             var node = NodeOptions()
             node.loops = LoopOptions(poller: .epoll, workers: workers)
@@ -50,8 +54,13 @@ final class WorkerFixture {
 
     /// Instances are created on one thread only.
     private nonisolated(unsafe) static var stageCount = 0
+    private nonisolated(unsafe) static var liveCount = 0
 
-    deinit { unlink(path) }
+    deinit {
+        unlink(path)
+        Self.liveCount -= 1
+        if Self.liveCount == 0 { CMallocCount_useVirtualClock(false) }
+    }
 
     /// Runs one turn of every loop.
     func turn() { for loop in loops { loop.turn(waitingAtMost: .zero) } }

@@ -19,6 +19,12 @@ enum WorkerScenarios {
             name: "worker-qos1", what: "QoS 1, acknowledged by both sides, 20 per read",
             make: { pair(.v5, .atLeastOnce) }),
         Scenario(
+            name: "worker-qos1-topics", what: "the same over 10,000 topics with one subscriber",
+            make: { fleet(workers: 1) }),
+        Scenario(
+            name: "worker-qos1-topics-across", what: "the same to a client of another loop",
+            make: { fleet(workers: 2) }),
+        Scenario(
             name: "worker-qos2", what: "QoS 2, all eight packets, 20 per read", count: 4_000,
             make: { pair(.v5, .exactlyOnce) }),
         Scenario(
@@ -60,8 +66,14 @@ enum WorkerScenarios {
     static func publishes(
         _ count: Int, _ version: ProtocolVersion, _ qos: QoS, topic: [UInt8] = CodecScenarios.topic
     ) -> [UInt8] {
+        publishes(on: Array(repeating: topic, count: count), version, qos)
+    }
+
+    private static func publishes(
+        on topics: [[UInt8]], _ version: ProtocolVersion, _ qos: QoS
+    ) -> [UInt8] {
         var writer = ByteWriter()
-        for index in 1...count {
+        for (index, topic) in zip(1..., topics) {
             PublishEncoding.encode(
                 PublishFields(
                     version: version, qos: qos, dup: false, retain: false,
@@ -123,6 +135,39 @@ enum WorkerScenarios {
             withExtendedLifetime(stage) {}
             return sum
         }
+    }
+
+    /// A gateway that publishes on one topic per device, in turn, to a wildcard subscriber.
+    private static func fleet(workers: Int) -> (Int) -> UInt64 {
+        let stage = WorkerFixture(workers: workers)
+        let publisher = stage.client()
+        let subscriber = stage.client(on: workers - 1)
+        subscriber.subscribe(["fleet/#"], qos: .atLeastOnce)
+        // As long as the topic of the other scenarios, which `respond` relies on.
+        let topics = (10_000..<20_000).map {
+            Array("fleet/\($0)/".utf8) + CodecScenarios.topic.dropFirst(12)
+        }
+        let reads = stride(from: 0, to: topics.count, by: 20).map {
+            publishes(on: Array(topics[$0..<$0 + 20]), .v5, .atLeastOnce)
+        }
+        let position = AckBuffer()
+        var next = 0
+        func run(_ count: Int) -> UInt64 {
+            var sum: UInt64 = 0
+            for _ in 0..<(count / 20) {
+                next = (next + 1) % reads.count
+                publisher.send(reads[next])
+                let delivered = subscriber.receive(reads[next].count)
+                sum &+= UInt64(delivered[delivered.count - 1])
+                subscriber.send(respond(delivered, .puback, 20, position))
+                publisher.receive(80)
+            }
+            withExtendedLifetime(stage) {}
+            return sum
+        }
+        // A topic enters the route cache on its second miss.
+        Measurement.consume(run(2 * topics.count))
+        return run
     }
 
     /// One batch of publishes, with all the acknowledgements that its QoS requires.
