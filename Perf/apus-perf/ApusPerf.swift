@@ -11,7 +11,7 @@ struct ApusPerf: ParsableCommand {
             PublishCommand.self, SubscribeCommand.self, ConnectCommand.self, IdleCommand.self,
             StormCommand.self, RetainCommand.self, OfflineCommand.self, MixedCommand.self,
             FairnessCommand.self, PresetCommand.self, AutoRateCommand.self, ReportCommand.self,
-            CompareCommand.self,
+            CompareCommand.self, ForwarderCommand.self,
         ],
         helpNames: .long)
 }

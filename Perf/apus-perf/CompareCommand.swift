@@ -1,4 +1,5 @@
 import ArgumentParser
+import EventLoops
 import Foundation
 import Glibc
 import PerfReport
@@ -12,16 +13,33 @@ struct CompareCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "compare",
         abstract: "Starts brokers, runs a scenario against them in turn, and prints ratios.",
-        usage: "apus-perf compare <file> [<options>] -- <scenario> [<its options>]",
+        usage: "apus-perf compare [<file>] [<options>] -- <scenario> [<its options>]",
         discussion: """
-            The file lists the brokers and how to start them (see Perf/Examples/compare.json). \
-            The first broker is the baseline. Each broker's address, port and process ID \
-            are passed to the scenario. Example: apus-perf compare brokers.json --rounds 10 -- \
-            pair -q 1 --duration 5
+            Name the brokers with --broker, or describe them in a file (see \
+            Perf/Examples/compare.json). The first broker is the baseline. Each broker's address, \
+            port and process ID are passed to the scenario. Example: apus-perf compare \
+            --broker mosquitto --broker apus --broker flashmq=/opt/flashmq -- preset fleet-8k
             """)
 
-    @Argument(help: "JSON file that lists the brokers.")
-    var file: String
+    @Argument(help: "JSON file that lists brokers and how to start them.")
+    var file: String?
+
+    @Option(
+        name: .customLong("broker"),
+        help: ArgumentHelp(
+            "A broker to start. May be repeated.",
+            discussion: """
+                The form is [NAME:]KIND[=PROGRAM][,OPTION=VALUE...]. KIND is apus, mosquitto, \
+                flashmq, rabbitmq or forwarder. Options are for apus: nodes=3 starts a cluster, \
+                and the others are passed with --set.
+                """))
+    var brokers: [String] = []
+
+    @Flag(help: "The brokers of --broker listen with TLS, and the scenario connects with it.")
+    var tls = false
+
+    @Flag(help: "Continues without a broker that fails, and exits with status 1 at the end.")
+    var keepGoing = false
 
     @Option(help: "Number of rounds; each round runs every broker once.")
     var rounds = 5
@@ -49,8 +67,14 @@ struct CompareCommand: ParsableCommand {
             throw ValidationError("missing scenario after --; for example: -- pair -q 1")
         }
         // `autorate` performs many runs, and they differ between brokers.
-        guard !["compare", "report", "autorate"].contains(command) else {
+        guard !["compare", "report", "autorate", "forwarder"].contains(command) else {
             throw ValidationError("cannot compare \(command); use a single-run command")
+        }
+        guard file != nil || !brokers.isEmpty else {
+            throw ValidationError("no brokers to compare; give --broker or a file")
+        }
+        guard !tls || !brokers.isEmpty else {
+            throw ValidationError("--tls applies to --broker; in a file, set \"tls\": true")
         }
         guard (1...Comparison.Options.roundsMax).contains(rounds) else {
             throw ValidationError("--rounds must be between 1 and \(Comparison.Options.roundsMax)")
@@ -58,8 +82,11 @@ struct CompareCommand: ParsableCommand {
     }
 
     func run() throws {
+        // The brokers inherit the limit, and not all of them raise it themselves.
+        _ = DescriptorLimit.raise()
+        var hasFailed = false
         let comparison = Comparison(
-            brokers: try ComparisonFile.read(path: file).brokers,
+            brokers: try specs(),
             options: .init(rounds: rounds, order: order, keepsBrokers: keep))
         let generator = GeneratorProcess(scenario, showsProgress: progress)
         let count = comparison.turns.count
@@ -68,6 +95,11 @@ struct CompareCommand: ParsableCommand {
             onSignal: { number in
                 generator.end()
                 _exit(128 + number)
+            },
+            onFailure: { error in
+                guard keepGoing else { throw error }
+                say("Error: \(error)")
+                hasFailed = true
             }
         ) { broker, number in
             say("run \(number) of \(count): \(broker.spec.name)")
@@ -75,9 +107,21 @@ struct CompareCommand: ParsableCommand {
             if let json { try Self.append(record, broker, to: json) }
             return record
         }
-        FileHandle.standardOutput.write(Data(("\n" + RatioTable(records).text()).utf8))
+        let text = "\n" + Verdict(records).text() + "\n" + RatioTable(records).text()
+        FileHandle.standardOutput.write(Data(text.utf8))
         if let html { try PageFile.write(records, title: nil, to: html) }
-        if generator.hasFoundFault { throw ExitCode(1) }
+        if generator.hasFoundFault || hasFailed { throw ExitCode(1) }
+    }
+
+    /// The brokers of the file, followed by those of `--broker`.
+    private func specs() throws -> [BrokerSpec] {
+        let program = try GeneratorProcess.program()
+        var specs = try file.map { try ComparisonFile.read(path: $0).brokers } ?? []
+        specs += try brokers.map { try KnownBroker.spec($0, usesTLS: tls, generator: program) }
+        if let reason = ComparisonFile(brokers: specs).fault {
+            throw ValidationError("the comparison \(reason); a broker is named as NAME:KIND")
+        }
+        return specs
     }
 
     private func say(_ text: String) {
@@ -124,6 +168,11 @@ final class GeneratorProcess: Sendable {
         self.showsProgress = showsProgress
     }
 
+    /// The path of this program.
+    static func program() throws -> String {
+        try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+    }
+
     /// Whether any run found a fault in a broker.
     var hasFoundFault: Bool { state.withLock { $0.hasFoundFault } }
 
@@ -131,9 +180,10 @@ final class GeneratorProcess: Sendable {
     func run(_ broker: StartedBroker) throws -> RunRecord {
         let path = broker.directory + "/runs.jsonl"
         try? FileManager.default.removeItem(atPath: path)
-        let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-        var words = [program] + scenario
-        words += ["-h", broker.host, "-p", String(broker.port), "--pid", String(broker.pid)]
+        var words = [try Self.program()] + scenario
+        words += ["-h", broker.hosts.joined(separator: ","), "-p", String(broker.port)]
+        words += ["--pid", broker.pids.map(String.init).joined(separator: ",")]
+        if broker.spec.usesTLS { words += ["-S", "--insecure"] }
         words += ["--json", path] + (showsProgress ? [] : ["--quiet"])
         let status = try wait(for: words)
         let record = try? RunRecordReader.read(path: path).last

@@ -26,8 +26,8 @@ struct MixedCommand: ParsableCommand {
 struct PresetCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "preset",
-        abstract: "Runs a workload for which others have published results.",
-        discussion: "Known names (you can change the numbers in them):\n"
+        abstract: "Runs a workload with published results.",
+        discussion: "Known names (from conn-tcp on, you can change the numbers in them):\n"
             + Preset.known.joined(separator: "\n"))
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments

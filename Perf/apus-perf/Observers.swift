@@ -99,6 +99,7 @@ struct TerminalLines {
                 "connections   \(end.connections ?? 0) open, opened at "
                     + Self.number(rate, 0, 0) + "/s")
         }
+        if let refused = end.connectsRefused { line("refused       \(refused) connections") }
         if let storing = end.storing { line("stored        " + Self.cost(storing)) }
         if let latency = end.latency { line("latency       " + Self.curve(latency)) }
         if outcome.acknowledgement.count > 0 {

@@ -27,9 +27,14 @@ struct IdleCommand: ParsableCommand {
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
     @Option(name: [.short, .long], help: "Number of clients.") var count = 1000
+    @Option(help: "Number of subscriptions of each client.") var subscriptions = 1
 
     func run() throws {
-        let options = try LoadOptions(connection, common, traffic)
+        guard (0...1_000_000).contains(subscriptions) else {
+            throw ValidationError("--subscriptions must be between 0 and 1000000")
+        }
+        var options = try LoadOptions(connection, common, traffic)
+        options.subscriptionsEach = subscriptions
         let observer = try Observers(common)
         try observer.finish(Connections(.idle, clients: count, options).run(observer))
     }

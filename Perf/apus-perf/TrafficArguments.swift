@@ -50,8 +50,15 @@ struct TrafficArguments: ParsableArguments {
     @Option(help: "Number of subscribers.")
     var subscribers: Int?
 
-    @Option(help: "Number of topics.")
+    @Option(help: "Number of topics. In fan-in, each publisher uses its share of them in turn.")
     var topics: Int?
+
+    @Flag(
+        help: "Subscribers and idle clients use persistent sessions, which are deleted at the end.")
+    var persistent = false
+
+    @Flag(help: "With several hosts, connects subscriber i to the host after that of publisher i.")
+    var crossNodes = false
 
     @Option(name: [.short, .long], help: "QoS of published messages.")
     var qos: UInt8 = 0
@@ -158,6 +165,8 @@ extension LoadOptions {
         publishers = traffic.publishers
         subscribers = traffic.subscribers
         topics = traffic.topics
+        storesSessions = traffic.persistent
+        crossesNodes = traffic.crossNodes
         payloadBytes = traffic.size
         retain = traffic.retain
         window = min(max(traffic.window, 1), 65_535)

@@ -19,7 +19,8 @@ import Testing
         let text = """
             {"comment": "c", "brokers": [{"comment": "d", "name": "b", "start": ["x", "{port}"],
             "files": {"f": "{data}"}, "environment": {"A": "{name}"}, "version": ["x", "-v"],
-            "ready_seconds": 2.5, "end_seconds": 3, "loops": 4, "poller": "epoll"}]}
+            "ready_seconds": 2.5, "end_seconds": 3, "loops": 4, "poller": "epoll",
+            "settle_seconds": 1, "nodes": 1, "tls": true}]}
             """
         var spec = BrokerSpec(name: "b", start: ["x", "{port}"])
         spec.files = ["f": "{data}"]
@@ -27,6 +28,8 @@ import Testing
         spec.version = ["x", "-v"]
         spec.readySeconds = 2.5
         spec.endSeconds = 3
+        spec.settleSeconds = 1
+        spec.usesTLS = true
         spec.loops = 4
         spec.poller = "epoll"
         #expect(
@@ -50,7 +53,7 @@ import Testing
         ("{\"brokers\":[BROKER,BROKER]}", "f: has a duplicate broker name"),
         (
             "{\"brokers\":[BROKER,\"environment\":{\"A\":\"{dta}\"}]}",
-            "f: b: {dta} is not one of {port}, {data}, {name}"
+            "f: b: {dta} is not one of {port}, {data}, {name}, {host}, {port2}, {port3}"
         ),
         (
             "{\"brokers\":[BROKER,\"files\":{\"../f\":\"\"}]}",
@@ -59,6 +62,10 @@ import Testing
         (
             "{\"brokers\":[BROKER,\"ready_seconds\":1e9]}",
             "f: b: \"ready_seconds\" and \"end_seconds\" must be between 0.1 and 600"
+        ),
+        (
+            "{\"brokers\":[BROKER,\"nodes\":3]}",
+            "f: b: with several nodes, start or files must contain {host}"
         ),
         ("{\"brokers\":[BROKER,\"loops\":\"2\"]}", "f: brokers[0].loops has the wrong type"),
     ])

@@ -55,6 +55,31 @@ struct ComparisonTests {
         #expect(comparison.turns == turns)
     }
 
+    @Test func `a comparison can continue without a broker that fails`() throws {
+        let directory = try TemporaryDirectory()
+        let brokers = [Self.listener("broken", before: "exit 3;"), Self.listener("whole")]
+        var failures = 0
+        let records = try Self.comparison(brokers, directory).run(
+            signals: [], onSignal: { _ in }, onFailure: { _ in failures += 1 }
+        ) { _, _ in RunRecord(head: RunHead()) }
+        #expect(records.map(\.head.broker.name) == ["whole", "whole"])
+        #expect(failures == 1)
+        #expect(Self.contents(directory).isEmpty)
+    }
+
+    @Test func `each node of a cluster gets its own address, and all are stopped`() throws {
+        let directory = try TemporaryDirectory()
+        var spec = Self.listener("cluster")
+        spec.start = spec.start.map { $0.replacing("127.0.0.1", with: "{host}") }
+        spec.nodes = 3
+        let broker = try StartedBroker.start(spec, in: directory.path)
+        #expect(broker.hosts == ["127.0.0.1", "127.0.0.2", "127.0.0.3"])
+        #expect(Set(broker.pids).count == 3 && broker.isRunning)
+        broker.end()
+        #expect(broker.pids.allSatisfy(Self.isGone))
+        #expect(Self.contents(directory).isEmpty)
+    }
+
     @Test func `each run gets a fresh, ready broker that is cleaned up afterwards`() throws {
         let directory = try TemporaryDirectory()
         var second = Self.listener("second")

@@ -128,11 +128,12 @@ import Testing
 
     @Test func `labels show how runs differ, and repetitions share a label`() {
         let html = ReportPage(runs: [
-            SampleRuns.run("apus"), SampleRuns.run("mosquitto"), SampleRuns.run("apus"),
+            SampleRuns.run("apus", rate: 100), SampleRuns.run("mosquitto", rate: 200),
+            SampleRuns.run("apus", rate: 100),
         ]).html()
-        #expect(html.contains("<bdi>apus (2 runs)</bdi>"))
-        #expect(html.contains("<bdi>apus (run 3)</bdi>"))
-        #expect(html.contains("<bdi>mosquitto</bdi>"))
+        #expect(html.contains("<bdi>apus · 100/s (2 runs)</bdi>"))
+        #expect(html.contains("<bdi>apus · 100/s (run 3)</bdi>"))
+        #expect(html.contains("<bdi>mosquitto · 200/s</bdi>"))
     }
 
     @Test func `differing and common settings of runs are listed separately`() throws {
@@ -181,8 +182,24 @@ import Testing
         #expect(section.hasPrefix("Ratios"))
         #expect(section.contains("<caption>mosquitto / apus, 5 rounds</caption>"))
         #expect(section.contains("<td>5 of 5</td><td>0.0625</td>"))
-        for name in Self.names where name != "repeated" && name != "long" {
+        for name in ["none", "one", "faults", "load", "scaling", "absurd", "cut"] {
             #expect(!ReportPage(runs: Self.runs(name)).html().contains("<h2>Ratios"), "\(name)")
+        }
+    }
+
+    @Test func `a comparison starts with the verdict and draws one curve for each broker`() throws {
+        var runs = Self.runs("repeated")
+        runs[1].end?.lost = 3
+        let sections = ReportPage(runs: runs).html().components(separatedBy: "<h2>")
+        #expect(sections[1].hasPrefix("Verdict"))
+        #expect(sections[1].contains("Baseline. No delivery faults."))
+        #expect(sections[1].contains("Relative to apus: "))
+        #expect(sections[1].contains("times the p99 latency. Delivery faults in 1 of 5 runs."))
+        for title in ["Latency by percentile", "Throughput over time"] {
+            let section = try #require(sections.first { $0.hasPrefix(title) })
+            let plot = section.components(separatedBy: "</figcaption>")[1]
+                .components(separatedBy: "</figure>")[0]
+            #expect(plot.components(separatedBy: "<path ").count == 1 + 2, "\(title)")
         }
     }
 

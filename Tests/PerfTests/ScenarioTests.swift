@@ -277,6 +277,8 @@ struct ScenarioTests {
         for (name, scale) in [
             ("p2p-50K-50K-50K-50K", 0.0004), ("sharedsub-50K-500-50K-50K", 0.004),
             ("conn-tcp-400-5K", 0.1), ("false_300_300_q1_p32_50mps", 0.02),
+            ("fleet-1k-persistent", 0.05), ("many-topics", 0.2), ("large-messages", 0.25),
+            ("idle-persistent", 0.002),
         ] {
             let preset = try #require(Preset(name)).scaled(scale)
             var options = node.options(prefix: "preset")
@@ -284,5 +286,14 @@ struct ScenarioTests {
             let end = try preset.run(options, RunMemory())
             #expect(end.lost == 0 && end.duplicates == 0, "\(name)")
         }
+    }
+
+    @Test("a TLS storm reports the latency of the pairs and the clients that it opened")
+    func connectStorm() throws {
+        let preset = try #require(Preset("tls-storm")).scaled(0.02)
+        let end = try preset.run(node.options(.tls), RunMemory())
+        expectFlawless(end)
+        #expect(end.connections == 30 && end.connectsRefused == 0)
+        #expect(throws: ScenarioError.self) { try preset.run(node.options(), RunMemory()) }
     }
 }

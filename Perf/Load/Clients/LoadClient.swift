@@ -65,6 +65,7 @@ struct Publisher {
     var packetSize: Int32 = 0
     var packetIDOffset: Int32 = 0
     var payloadOffset: Int32 = 0
+    var topicEnd: Int32 = 0
     var window = PacketIDWindow()
     /// For QoS 0 with a lag limit: the messages written off when the window was last reset, and the
     /// received count and time of the last progress.

@@ -52,7 +52,8 @@ extension LoadWorker {
         client.pointee.phase = .opening
         client.pointee.frames = ServerFrameWindow()
         state.pointee.openingCount += 1
-        let turn = index + Int(client.pointee.openings)
+        let offset = plan.groups[Int(client.pointee.group)].addressOffset
+        let turn = index + offset + Int(client.pointee.openings)
         switch loop.connect(to: target.addresses[turn % target.addresses.count], options) {
         case .started(let id):
             client.pointee.connection = id

@@ -96,6 +96,8 @@ package struct ClientGroup: Sendable {
     package var expectation = StreamExpectation.anything
     /// Set if one publisher sends to many topics, because order across topics is not guaranteed.
     package var ignoresOrder = false
+    /// Client `i` first connects to address `i + addressOffset`, modulo the number of addresses.
+    package var addressOffset = 0
 
     package init(name: String, count: Int, clientID: TextPattern) {
         self.name = name
@@ -120,6 +122,9 @@ package struct SubscribePlan: Sendable {
 /// What each client of a group publishes: one stream of numbered messages.
 package struct PublishPlan: Sendable {
     package var topic: TextPattern
+    /// The number of topics that each client uses in turn. With more than one, `topic` must be
+    /// fixed, and a last level with a number of `TopicCounter.digits` digits is appended to it.
+    package var topicsEach = 1
     package var qos: QoS
     package var retain = false
     /// At least `MessageStamp.size`.

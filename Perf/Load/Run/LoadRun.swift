@@ -58,6 +58,11 @@ package final class LoadRun {
         guard plan.streamCount < MessageStamp.streamsMax else {
             throw PlanError(description: "publishers must be below \(MessageStamp.streamsMax)")
         }
+        guard plan.groups.allSatisfy({ $0.publishing?.topicsEach ?? 1 <= TopicCounter.topicsMax })
+        else {
+            throw PlanError(
+                description: "--topics must be at most \(TopicCounter.topicsMax) per publisher")
+        }
         let layouts = (0..<plan.loops).map { WorkerLayout(plan, loop: $0) }
         guard layouts.reduce(0, { $0 + $1.trackerCount }) <= trackersMax else {
             throw PlanError(
@@ -130,6 +135,12 @@ package final class LoadRun {
             BlockingPool.pause(.milliseconds(2))
         }
         return true
+    }
+
+    /// Sleeps until the deadline. Unlike `wait`, it does not poll, so it takes no core from the
+    /// broker or the loops during a measurement.
+    package func pass(until deadline: Instant) {
+        while case let rest = deadline - now, rest > .zero { BlockingPool.pause(rest) }
     }
 
     // MARK: Finishing

@@ -46,6 +46,7 @@ struct WorkerLayout {
             state.qos = publishing.qos
             state.retain = publishing.retain
             state.payloadBytes = Int32(max(publishing.payloadBytes, MessageStamp.size))
+            state.topicsEach = UInt32(clamping: publishing.topicsEach)
             state.windowMax = Int32(publishing.window)
             state.lag = UInt32(publishing.lag)
             state.copies = UInt32(max(publishing.copies, 1))
@@ -109,8 +110,9 @@ struct WorkerLayout {
                     client: state.clientBase + Int32(position), ordinal: Int32(index),
                     stream: state.firstStream + UInt32(index))
                 if let publishing = group.publishing, publishing.topic.isFixed {
-                    let topic = publishing.topic.text(
+                    var topic = publishing.topic.text(
                         group.values(index, plan.target, &random), &random)
+                    if state.topicsEach > 1 { topic += TopicCounter.level }
                     publisher.adopt(topic, state, plan.target.version, &templates)
                 }
                 (slot + Int(state.publisherBase) + position).initialize(to: publisher)
@@ -152,6 +154,8 @@ extension Publisher {
         packetSize = Int32(plan.totalSize)
         packetIDOffset = Int32(plan.packetIDOffset)
         payloadOffset = Int32(plan.headerSize)
+        // The packet identifier and, in MQTT 5, an empty property list follow the topic.
+        topicEnd = payloadOffset - (group.qos == .atMostOnce ? 0 : 2) - (version == .v5 ? 1 : 0)
         var prefixed = ByteWriter()
         prefixed.append(lengthPrefixed16: topic)
         templates.append(count: plan.headerSize) {

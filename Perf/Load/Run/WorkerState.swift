@@ -86,6 +86,7 @@ struct GroupState {
     var qos = QoS.atMostOnce
     var retain = false
     var payloadBytes: Int32 = 0
+    var topicsEach: UInt32 = 1
     var windowMax: Int32 = 0
     var lag: UInt32 = 0
     var copies: UInt32 = 1

@@ -37,10 +37,6 @@ package struct Connections {
     }
 
     package func run(_ observer: any RunObserver) throws -> RunEnd {
-        var group = options.group(kind.rawValue, count)
-        if kind != .open {
-            group.subscriptions = [options.subscribePlan("\(options.prefix)/\(kind.rawValue)/%i")]
-        }
         var plan = options.plan([group])
         if kind == .storm { plan.openingMax = max(plan.openingMax, 1000) }
         let run = try LoadRun(plan)
@@ -70,12 +66,29 @@ package struct Connections {
         if broker.isWhole { price(&end, results, ownersBefore) }
         let lacksMemoryMetrics = tablesBefore.map { kind == .idle && !addTables(&end, $0) } ?? false
         let lost = run.counters.lost
+        let left = options.storesSessions ? Opening(run, options).forget(0) : nil
         let outcome = run.finish()
         end.isGeneratorBound = results.busiest.isLimit
         end.warnings = warnings(
             outcome, results.busiest, lost: lost, lacksMemoryMetrics: lacksMemoryMetrics)
+        if let left { end.warnings = (end.warnings ?? []) + [left] }
         observer.end(end, outcome)
         return end
+    }
+
+    private var group: ClientGroup {
+        var group = options.group(kind.rawValue, count)
+        if kind != .open, options.subscriptionsEach > 0 {
+            let level = options.subscriptionsEach > 1 ? "/%s" : ""
+            var filter = options.subscribePlan("\(options.prefix)/\(kind.rawValue)/%i\(level)")
+            filter.repeats = options.subscriptionsEach
+            group.subscriptions = [filter]
+        }
+        if options.storesSessions {
+            group.cleanStart = false
+            group.sessionExpiry = 3600
+        }
+        return group
     }
 
     /// The duration, client count and CPU cost of opening the connections.

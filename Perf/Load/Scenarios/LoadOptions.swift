@@ -39,6 +39,10 @@ package struct LoadOptions: Sendable {
     package var comparesPayload = true
     /// Whether subscribers use persistent sessions while they are connected.
     package var storesSessions = false
+    /// Whether subscriber `i` connects to the address after that of publisher `i`.
+    package var crossesNodes = false
+    /// The number of filters of each client in the `idle` and `storm` scenarios.
+    package var subscriptionsEach = 1
 
     package init(target: TargetOptions) { self.target = target }
 
@@ -127,6 +131,7 @@ package enum TrafficShape: String, Sendable, CaseIterable {
         var group = options.group("sub", options.subscribers ?? count)
         group.firstNumber = 0
         group.subscriptions = filters.map(options.subscribePlan)
+        group.addressOffset = options.crossesNodes ? 1 : 0
         if options.storesSessions {
             group.cleanStart = false
             group.sessionExpiry = 3600
@@ -145,8 +150,11 @@ package enum TrafficShape: String, Sendable, CaseIterable {
 
     private func fanIn(_ options: LoadOptions) -> [ClientGroup] {
         var subscribers = subscribers(options, ["\(options.prefix)/%i/#"], 1)
-        let publishers = publishers(
+        var publishers = publishers(
             options, topic: "\(options.prefix)/%mod_\(subscribers.count)/%i", default: 100)
+        let topicsEach = max((options.topics ?? 0) / max(publishers.count, 1), 1)
+        publishers.publishing?.topicsEach = topicsEach
+        subscribers.ignoresOrder = topicsEach > 1
         subscribers.expectation = .dealt(
             first: 0, streams: publishers.count, among: subscribers.count)
         return [subscribers, publishers]

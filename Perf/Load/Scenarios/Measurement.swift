@@ -64,7 +64,7 @@ struct Measurement {
                     start: start, perSecond: rates[group] ?? options.perSecond,
                     countMax: countMax(groups)))
         }
-        run.wait(from - run.now) { false }
+        run.pass(until: from)
         observer.began("measured")
         _ = run.takeSample()
         if options.warmUpSpan > .zero { base = Baseline(run, broker, from: from) }
@@ -92,7 +92,12 @@ struct Measurement {
     private func sampleSeconds(from began: Instant, until: Instant) {
         var sampler = SecondSampler(run, broker, observer, zero: began)
         while run.now < until {
-            run.wait(min(sampler.next, until) - run.now) { isCountReached }
+            let next = min(sampler.next, until)
+            if options.limit > 0 {
+                run.wait(next - run.now) { isCountReached }
+            } else {
+                run.pass(until: next)
+            }
             sampler.sample()
             if isCountReached { return }
         }
@@ -152,17 +157,8 @@ struct Measurement {
     func end(_ outcome: LoadOutcome) -> RunEnd {
         var end = RunEnd()
         end.durationSeconds = seconds
-        end.sent = Int(outcome.counters.sent)
-        end.received = Int(outcome.counters.received)
-        end.expected = outcome.expected
-        end.lost = outcome.lost
-        end.duplicates = outcome.duplicates
-        end.orderViolations = outcome.orderViolations
-        end.misrouted = Int(outcome.counters.misrouted)
-        end.corrupt = Int(outcome.counters.corrupt)
+        end.take(outcome)
         end.receivedPerSecond = Double(atEnd.received - atStart.received) / seconds
-        if outcome.latency.count > 0 { end.latency = outcome.latency.curve }
-        if outcome.sendDelay.count > 0 { end.sendDelay = outcome.sendDelay.summary }
         end.connections = Int(atEnd.ready)
         addProcesses(to: &end)
         end.warnings = warnings(outcome)
@@ -220,6 +216,22 @@ struct Measurement {
             warnings.append("\(failure.count) times: \(failure.text)")
         }
         return warnings.isEmpty ? nil : warnings
+    }
+}
+
+extension RunEnd {
+    /// Copies the message counts and the latencies.
+    mutating func take(_ outcome: LoadOutcome) {
+        sent = Int(outcome.counters.sent)
+        received = Int(outcome.counters.received)
+        expected = outcome.expected
+        lost = outcome.lost
+        duplicates = outcome.duplicates
+        orderViolations = outcome.orderViolations
+        misrouted = Int(outcome.counters.misrouted)
+        corrupt = Int(outcome.counters.corrupt)
+        if outcome.latency.count > 0 { latency = outcome.latency.curve }
+        if outcome.sendDelay.count > 0 { sendDelay = outcome.sendDelay.summary }
     }
 }
 

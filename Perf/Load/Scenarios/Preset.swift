@@ -2,9 +2,10 @@ import Base
 import MQTT
 import PerfReport
 
-/// A workload for which others have published results, identified by their name for it.
+/// A workload with published results, identified by its name.
 ///
-/// Names are parsed, not looked up, so they can contain any numbers. There are two families:
+/// The workloads of Docs/PERFORMANCE.md have fixed names (`own`). The names that others use are
+/// parsed, so they can contain any numbers. There are two families:
 ///
 /// ```
 ///   mqttbs            conn-tcp-1M-5K                 clients, connections per second
@@ -21,6 +22,10 @@ import PerfReport
 package struct Preset: Sendable, Equatable {
     package enum Shape: Sendable, Equatable {
         case connections
+        /// Connected clients that send nothing.
+        case idle
+        /// Pairs publish while this many other clients open TLS connections at once.
+        case tlsStorm(clients: Int)
         case traffic(TrafficShape)
     }
 
@@ -35,20 +40,56 @@ package struct Preset: Sendable, Equatable {
     package var payloadBytes: Int
     package var version: ProtocolVersion
     package var storesSessions = false
+    /// If set, these replace `LoadOptions.window` and `LoadOptions.lag`.
+    package var window: Int?
+    package var lag: Int?
 
     /// Well-known preset names, offered as a starting point.
-    package static let known = [
-        "conn-tcp-1M-5K", "p2p-50K-50K-50K-50K", "p2p-1K-1K-1K-1K", "fanout-5-1000-5-250K",
-        "sharedsub-50K-500-50K-50K",
-        "true_2k_2k_q0_p32_100mps", "true_2k_2k_q1_p32_100mps", "true_100k_100k_q0_p256_1mps",
-        "true_100k_100k_q1_p256_1mps", "share_100k_1000_q0_p256_1mps",
-        "share_100k_1000_q1_p256_1mps", "fanout_1_100000_q0_p256_1mps",
-        "fanout_1_100000_q1_p256_1mps", "false_15k_15k_q0_p256_1mps",
-        "false_15k_15k_q1_p256_1mps", "false_300_300_q0_p32_50mps", "false_300_300_q1_p32_50mps",
-    ]
+    package static let known =
+        own.map(\.name) + [
+            "conn-tcp-1M-5K", "p2p-50K-50K-50K-50K", "p2p-1K-1K-1K-1K", "fanout-5-1000-5-250K",
+            "sharedsub-50K-500-50K-50K",
+            "true_2k_2k_q0_p32_100mps", "true_2k_2k_q1_p32_100mps", "true_100k_100k_q0_p256_1mps",
+            "true_100k_100k_q1_p256_1mps", "share_100k_1000_q0_p256_1mps",
+            "share_100k_1000_q1_p256_1mps", "fanout_1_100000_q0_p256_1mps",
+            "fanout_1_100000_q1_p256_1mps", "false_15k_15k_q0_p256_1mps",
+            "false_15k_15k_q1_p256_1mps", "false_300_300_q0_p32_50mps",
+            "false_300_300_q1_p32_50mps",
+        ]
+
+    private static let own: [Preset] = {
+        func preset(
+            _ name: String, _ shape: Shape, _ publishers: Int, _ subscribers: Int,
+            perSecond: Double = 0, qos: QoS = .atLeastOnce, bytes: Int = 256,
+            _ change: (inout Preset) -> Void = { _ in }
+        ) -> Preset {
+            var preset = Preset(
+                name, shape, publishers, subscribers, perSecond: perSecond, qos: qos,
+                payloadBytes: bytes, version: .v311)
+            preset.storesSessions = name.hasSuffix("-persistent")
+            change(&preset)
+            return preset
+        }
+        return [
+            preset("fleet-8k", .traffic(.fanIn), 8_000, 4, perSecond: 8_000),
+            preset("fleet-1k-persistent", .traffic(.fanIn), 1_000, 4, perSecond: 1_000),
+            preset("fleet-8k-persistent", .traffic(.fanIn), 8_000, 4, perSecond: 8_000),
+            preset("many-topics", .traffic(.fanIn), 10, 1, bytes: 64) { $0.topics = 50_000 },
+            preset("large-messages", .traffic(.pair), 4, 4, bytes: 128 << 10) { $0.window = 4 },
+            preset("idle-persistent", .idle, 0, 15_000),
+            preset("tls-storm", .tlsStorm(clients: 1_500), 10, 10, perSecond: 1_000),
+            preset("burst-qos0", .traffic(.pair), 1, 1, qos: .atMostOnce, bytes: 16) {
+                $0.lag = 5_000
+            },
+            preset("burst-qos1", .traffic(.pair), 10, 10, bytes: 64),
+            preset("burst-fan-out", .traffic(.fanOut), 1, 100, qos: .atMostOnce, bytes: 64) {
+                $0.lag = 200
+            },
+        ]
+    }()
 
     package init?(_ name: String) {
-        let found = Self.suite(name) ?? Self.report(name)
+        let found = Self.own.first { $0.name == name } ?? Self.suite(name) ?? Self.report(name)
         guard let found else { return nil }
         self = found
     }
@@ -128,6 +169,9 @@ package struct Preset: Sendable, Equatable {
         scaled.topics = keepsPublishers ? topics : topics.map(multiply)
         scaled.subscribers = multiply(subscribers)
         scaled.perSecond = keepsPublishers ? perSecond : perSecond * factor
+        if case .tlsStorm(let clients) = shape {
+            scaled.shape = .tlsStorm(clients: multiply(clients))
+        }
         return scaled
     }
 
@@ -137,11 +181,22 @@ package struct Preset: Sendable, Equatable {
         options.target.version = version
         options.qos = qos
         options.payloadBytes = payloadBytes
-        options.storesSessions = storesSessions
+        options.storesSessions = storesSessions || options.storesSessions
+        options.window = window ?? options.window
+        options.lag = lag ?? options.lag
         switch shape {
         case .connections:
             options.connectsPerSecond = perSecond
             return try Connections(.open, clients: subscribers, options).run(observer)
+        case .idle:
+            return try Connections(.idle, clients: subscribers, options).run(observer)
+        case .tlsStorm(let clients):
+            guard options.target.tls != nil else {
+                throw ScenarioError("\(name) needs TLS: add -S, or give --tls to compare")
+            }
+            options.publishers = publishers
+            options.perSecond = perSecond
+            return try ConnectStorm(name: name, clients: clients, options).run(observer)
         case .traffic(let shape):
             options.publishers = publishers
             options.subscribers = subscribers

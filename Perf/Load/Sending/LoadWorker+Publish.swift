@@ -183,6 +183,11 @@ extension LoadWorker {
             let packet = start + position * (frame + size) + frame
             let intended = intendedTime(publisher, group, now)
             packet.copyMemory(from: template, byteCount: header)
+            if group.topicsEach > 1 {
+                TopicCounter.write(
+                    publisher.pointee.sequence % group.topicsEach,
+                    before: packet + Int(publisher.pointee.topicEnd))
+            }
             if group.qos != .atMostOnce {
                 let id = publisher.pointee.window.take(intended: intended)
                 packet.storeBytes(

@@ -68,9 +68,11 @@ package struct Comparison: Sendable {
         try run(signals: [SIGINT, SIGTERM, SIGHUP], onSignal: { _exit(128 + $0) }, measure)
     }
 
-    /// `onSignal` is called after the brokers have stopped.
+    /// `onSignal` is called after the brokers have stopped. `onFailure` is called when a broker or
+    /// its run fails. If it returns, the comparison continues without that broker.
     package func run(
-        signals: [Int32], onSignal: @escaping @Sendable (Int32) -> Void, _ measure: Run
+        signals: [Int32], onSignal: @escaping @Sendable (Int32) -> Void,
+        onFailure: (any Error) throws -> Void = { throw $0 }, _ measure: Run
     ) throws -> [RunRecord] {
         let table = RunningTable()
         let signalGuard = SignalGuard(signals) { number in
@@ -82,17 +84,23 @@ package struct Comparison: Sendable {
             signalGuard?.cancel()
         }
         var records: [RunRecord] = []
-        for (index, turn) in turns.enumerated() {
-            let broker = try table.broker(brokers[turn], in: options.directory)
-            var record = try measure(broker, index + 1)
-            record.head.broker = broker.description
-            records.append(record)
-            guard broker.isRunning else {
-                throw ComparisonError(
-                    subject: broker.spec.name,
-                    reason: "exited during run \(index + 1)\n\(broker.log)")
+        var failed: Set<Int> = []
+        for (index, turn) in turns.enumerated() where !failed.contains(turn) {
+            do {
+                let broker = try table.broker(brokers[turn], in: options.directory)
+                var record = try measure(broker, index + 1)
+                record.head.broker = broker.description
+                guard broker.isRunning else {
+                    throw ComparisonError(
+                        subject: broker.spec.name,
+                        reason: "exited during run \(index + 1)\n\(broker.log)")
+                }
+                records.append(record)
+            } catch {
+                try onFailure(error)
+                failed.insert(turn)
             }
-            if !options.keepsBrokers { table.end(broker.spec.name) }
+            if !options.keepsBrokers || failed.contains(turn) { table.end(brokers[turn].name) }
         }
         return records
     }

@@ -41,7 +41,7 @@ package struct ComparisonFile: Sendable, Equatable {
     }
 
     /// The first validation error, or nil if the file is valid.
-    private var fault: String? {
+    package var fault: String? {
         guard !brokers.isEmpty else { return "lists no brokers" }
         guard brokers.count <= Self.brokersMax else {
             return "lists more than \(Self.brokersMax) brokers"
@@ -75,10 +75,13 @@ package struct ComparisonFile: Sendable, Equatable {
 
 /// One broker of a comparison: how to start it, and how to detect that it is ready.
 package struct BrokerSpec: Sendable, Equatable {
+    package static let nodesMax = 9
+
     /// The broker's name in tables and reports.
     package var name: String
     /// The program and its arguments. `{port}` is replaced by the port to listen on at 127.0.0.1,
-    /// `{data}` by the broker's own empty directory, and `{name}` by its name. The program must be
+    /// `{data}` by the node's own empty directory, and `{name}` by the broker's name. `{port2}` and
+    /// `{port3}` are further free ports, and `{host}` is the node's address. The program must be
     /// the broker itself and not a launcher, because CPU time and memory are read by its PID.
     package var start: [String]
     /// Files to write into the directory before the start, by name. The same placeholders are
@@ -92,6 +95,12 @@ package struct BrokerSpec: Sendable, Equatable {
     package var readySeconds = 15.0
     /// The shutdown timeout, after which the broker is killed.
     package var endSeconds = 10.0
+    /// How long to wait after the broker is ready, for the rest of its startup work.
+    package var settleSeconds = 0.0
+    /// The number of processes. All use the same ports, and node `n` has the address 127.0.0.`n`.
+    package var nodes = 1
+    /// Whether the port speaks TLS. `certificate.pem` and `key.pem` are then created in `{data}`.
+    package var usesTLS = false
     /// Values that reports show for the broker.
     package var loops: Int?
     package var poller: String?
@@ -102,12 +111,20 @@ package struct BrokerSpec: Sendable, Equatable {
     }
 
     /// The first validation error, or nil if the entry is valid.
-    fileprivate var fault: String? {
+    var fault: String? {
         guard !name.isEmpty, name.utf8.count <= 64 else { return "a name must be 1 to 64 bytes" }
         guard start.first?.isEmpty == false else { return "\(name): \"start\" has no program" }
         guard (0.1...600).contains(readySeconds), (0.1...600).contains(endSeconds) else {
             return "\(name): \"ready_seconds\" and \"end_seconds\" must be between 0.1 and 600"
         }
+        guard (0...600).contains(settleSeconds) else {
+            return "\(name): \"settle_seconds\" must be between 0 and 600"
+        }
+        guard (1...Self.nodesMax).contains(nodes) else {
+            return "\(name): \"nodes\" must be between 1 and \(Self.nodesMax)"
+        }
+        guard nodes == 1 || (start + files.values).contains(where: { $0.contains("{host}") })
+        else { return "\(name): with several nodes, start or files must contain {host}" }
         for file in files.keys.sorted()
         where file.isEmpty || file.contains("/") || file.contains("\0") || file.hasPrefix(".") {
             return "\(name): \"\(file)\" is not a plain file name"
@@ -124,7 +141,7 @@ package struct BrokerSpec: Sendable, Equatable {
 
 /// The placeholders in braces that are replaced when a broker is started.
 enum Placeholder {
-    static let known = ["port", "data", "name"]
+    static let known = ["port", "data", "name", "host", "port2", "port3"]
     static var list: String { known.map { "{\($0)}" }.joined(separator: ", ") }
 
     static func replace(_ text: String, _ values: [String: String]) -> String {
@@ -173,7 +190,8 @@ extension ComparisonFile: Decodable {
 
 extension BrokerSpec: Decodable {
     private enum CodingKeys: String, CodingKey, CaseIterable {
-        case comment, name, start, files, environment, version, loops, poller
+        case comment, name, start, files, environment, version, loops, poller, nodes, tls
+        case settleSeconds = "settle_seconds"
         case readySeconds = "ready_seconds"
         case endSeconds = "end_seconds"
     }
@@ -191,6 +209,9 @@ extension BrokerSpec: Decodable {
         readySeconds =
             try container.decodeIfPresent(Double.self, forKey: .readySeconds) ?? readySeconds
         endSeconds = try container.decodeIfPresent(Double.self, forKey: .endSeconds) ?? endSeconds
+        settleSeconds = try container.decodeIfPresent(Double.self, forKey: .settleSeconds) ?? 0
+        nodes = try container.decodeIfPresent(Int.self, forKey: .nodes) ?? 1
+        usesTLS = try container.decodeIfPresent(Bool.self, forKey: .tls) ?? false
         loops = try container.decodeIfPresent(Int.self, forKey: .loops)
         poller = try container.decodeIfPresent(String.self, forKey: .poller)
     }

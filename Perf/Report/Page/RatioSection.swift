@@ -1,16 +1,13 @@
-/// The ratios between brokers that ran the same scenario in turn.
+/// The verdict and the ratios of brokers that ran the same scenario in turn.
 enum RatioSection {
-    /// Returns empty markup unless the runs differ only in their broker and each broker ran more
-    /// than once.
+    /// Returns empty markup unless the runs are a comparison.
     static func make(_ runs: ReportRuns) -> Markup {
-        let ofBroker: Set<RunTrait> = [.broker, .version, .loops, .poller]
-        let counts = Dictionary(grouping: runs.entries) { $0.record.head.broker.name }
-        guard runs.groups(leavingOut: ofBroker).count == 1, counts.count > 1,
-            runs.groups.count == counts.count,
-            Set(counts.values.map(\.count)).count == 1, (counts.first?.value.count ?? 0) > 1
-        else { return "" }
+        guard runs.isComparison else { return "" }
         let table = RatioTable(runs.entries.map(\.record))
         return """
+            <section><h2>Verdict</h2>
+            <ul class="verdicts">
+            \(verdict(runs))</ul></section>
             <section><h2>Ratios</h2>
             <p class="explanation">Each run is compared to the run of \(short(table.base)) in the \
             same round. The table shows the median, smallest and largest ratio, the number of \
@@ -19,6 +16,20 @@ enum RatioSection {
             \(Markup(joining: table.blocks.map { markup($0, table.base).markup() }))</section>
 
             """
+    }
+
+    private static func verdict(_ runs: ReportRuns) -> Markup {
+        let entries = Verdict(runs.entries.map(\.record)).entries
+        return Markup(
+            joining: zip(entries, runs.groups).map { entry, group in
+                let (style, mark) = entry.isCorrect ? ("good", "✓") : ("bad", "✗")
+                return """
+                    <li><span class="\(style)" aria-hidden="true">\(mark)</span>\
+                    <span class="who">\(HTMLTable.name(short(entry.broker), group.style))</span>\
+                    <span>\(entry.text)</span></li>
+
+                    """
+            })
     }
 
     private static func markup(_ block: RatioTable.Block, _ base: String) -> HTMLTable {

@@ -17,9 +17,10 @@ package struct ReportPage {
     }
 
     package func html() -> String {
-        var sections: [PlotSection?] = [PercentileSection.make(runs)]
-        sections += [LoadSection.make(runs), ScalingSection.make(runs), MemorySection.make(runs)]
-        sections += TimeSections(runs).make()
+        let drawn = runs.isComparison ? runs.medianRuns : runs
+        var sections: [PlotSection?] = [PercentileSection.make(drawn)]
+        sections += [LoadSection.make(runs), ScalingSection.make(runs), MemorySection.make(drawn)]
+        sections += TimeSections(drawn).make()
         let plots = Markup(joining: sections.compactMap { $0?.markup() })
         let count = runs.entries.count
         let page: Markup = """
@@ -45,10 +46,12 @@ package struct ReportPage {
 
     private func content(_ plots: Markup) -> Markup {
         if runs.entries.isEmpty { return "<p>The given files contain no runs.</p>\n" }
+        let details: Markup = "\(OwnerSection.make(runs))\(SetupSection.make(runs))"
+        guard runs.isComparison else { return "\(SummarySection.make(runs))\(plots)\(details)" }
         return """
-            \(SummarySection.make(runs))\(RatioSection.make(runs))\
-            \(plots)\(OwnerSection.make(runs))\
-            \(SetupSection.make(runs))
+            \(RatioSection.make(runs))<p class="note">The plots show one run of each broker: the \
+            one with the median p99 latency.</p>
+            \(plots)\(SummarySection.make(runs))\(details)
             """
     }
 

@@ -44,6 +44,20 @@ struct ReportRuns: Sendable {
     /// The entries grouped by label, ordered by the first run of each group.
     var groups: [Group] { Self.grouped(entries) }
 
+    /// Whether several brokers ran the same scenario, and the runs differ in nothing else.
+    var isComparison: Bool {
+        let brokers = Set(entries.map(\.record.head.broker.name))
+        return brokers.count > 1 && groups.count == brokers.count
+            && groups(leavingOut: [.broker, .version, .loops, .poller]).count == 1
+    }
+
+    /// One run of each group: the one with the median p99 latency.
+    var medianRuns: ReportRuns {
+        func p99(_ entry: Entry) -> Double { entry.record.end?.latency?.value(at: 99) ?? .infinity }
+        return ReportRuns(
+            groups.map { $0.entries.sorted { p99($0) < p99($1) }[$0.entries.count / 2].record })
+    }
+
     /// Groups the runs that differ only in the given traits, such as the offered rate.
     func groups(leavingOut traits: Set<RunTrait>) -> [Group] {
         let keys = RunTrait.keys(of: entries.map(\.record), leavingOut: traits)

@@ -32,6 +32,8 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var memoryAfterBytes: Int?
     package var connections: Int?
     package var connectsPerSecond: Double?
+    /// Clients of a storm that did not become ready.
+    package var connectsRefused: Int?
     package var bytesPerConnection: Double?
     package var bytesByOwner: [OwnerBytes]?
     /// Caveats that a reader of the results needs to know.
@@ -58,6 +60,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
         case memoryAfterBytes = "memory_after_bytes"
         case connections
         case connectsPerSecond = "connects_per_second"
+        case connectsRefused = "connects_refused"
         case bytesPerConnection = "bytes_per_connection"
         case bytesByOwner = "bytes_by_owner"
         case warnings

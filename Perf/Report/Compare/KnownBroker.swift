@@ -1,0 +1,165 @@
+import Foundation
+
+/// A broker that `compare` can configure and start without a comparison file.
+///
+/// Each serves clients on one thread where it has such a setting, and has its queue limits raised
+/// so that it drops nothing under the presets.
+package enum KnownBroker: String, CaseIterable, Sendable {
+    case apus, mosquitto, flashmq, rabbitmq, forwarder
+
+    /// Parses `[NAME:]KIND[=PROGRAM][,OPTION=VALUE…]`. `generator` is the path of `apus-perf`,
+    /// which is also the forwarder.
+    package static func spec(
+        _ text: String, usesTLS: Bool, generator: String
+    ) throws(ComparisonError) -> BrokerSpec {
+        func failure(_ reason: String) -> ComparisonError {
+            ComparisonError(subject: "--broker \(text)", reason: reason)
+        }
+        let parts = text.split(separator: ",").map { $0.split(separator: "=", maxSplits: 1) }
+        let names = parts.first?.first?.split(separator: ":", maxSplits: 1) ?? []
+        guard let kind = names.last.flatMap({ KnownBroker(rawValue: String($0)) }) else {
+            let kinds = allCases.map(\.rawValue).joined(separator: ", ")
+            throw failure("the kind must be one of \(kinds)")
+        }
+        let options = parts.dropFirst().map { $0.joined(separator: "=") }
+        guard parts.dropFirst().allSatisfy({ $0.count == 2 }), kind == .apus || options.isEmpty
+        else { throw failure("only apus takes options, in the form ,OPTION=VALUE") }
+        guard !usesTLS || kind != .forwarder && kind != .rabbitmq else {
+            throw failure("--tls works with apus, mosquitto and flashmq only")
+        }
+        let wanted = parts[0].count == 2 ? String(parts[0][1]) : nil
+        guard let program = kind.find(wanted, generator: generator) else {
+            throw failure("program not found; give its path as \(kind.rawValue)=PATH")
+        }
+        var spec: BrokerSpec =
+            switch kind {
+            case .apus: apus(program, options, usesTLS)
+            case .mosquitto: mosquitto(program, usesTLS)
+            case .flashmq: flashMQ(program, usesTLS)
+            case .rabbitmq: rabbitMQ(program)
+            case .forwarder: BrokerSpec(name: "", start: [program, "forwarder", "-p", "{port}"])
+            }
+        spec.name = String(names[0])
+        spec.usesTLS = usesTLS
+        // The data is discarded, so an orderly shutdown would only cost time.
+        spec.endSeconds = 0.1
+        if let reason = spec.fault { throw failure(reason) }
+        return spec
+    }
+
+    /// Returns the absolute path of the program. Without a path, it is looked for next to the
+    /// generator and then on the PATH.
+    private func find(_ wanted: String?, generator: String) -> String? {
+        if self == .forwarder, wanted == nil { return generator }
+        let name = wanted ?? (self == .rabbitmq ? "rabbitmq-server" : rawValue)
+        let path = ProcessInfo.processInfo.environment["PATH"] ?? ""
+        let folders =
+            [Self.folder(of: generator)] + path.split(separator: ":").map(String.init)
+            + ["/usr/sbin"]
+        let candidates = name.contains("/") ? [name] : folders.map { $0 + "/" + name }
+        return candidates.first(where: FileManager.default.isExecutableFile)
+            .map { URL(fileURLWithPath: $0).path }
+    }
+
+    private static func folder(of path: String) -> String {
+        URL(fileURLWithPath: path).deletingLastPathComponent().path
+    }
+
+    /// The option `nodes` starts a cluster. All other options are passed with `--set`.
+    private static func apus(_ program: String, _ options: [String], _ tls: Bool) -> BrokerSpec {
+        func value(_ name: String) -> String? {
+            options.last { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
+        }
+        var spec = BrokerSpec(name: "", start: [program, "serve", "--data", "{data}/data"])
+        spec.version = [program, "--version"]
+        spec.nodes = Int(value("nodes") ?? "1") ?? 0
+        spec.loops = Int(value("loops") ?? "1")
+        spec.poller = value("poller")
+        spec.readySeconds = 60
+        var settings = ["listeners.tcp={host}:{port}"]
+        if tls {
+            settings = [
+                "listeners.tls.address={host}:{port}", "listeners.tls.keys={data}/key.pem",
+                "listeners.tls.certificates={data}/certificate.pem",
+            ]
+        }
+        if value("loops") == nil { settings.append("loops=1") }
+        if spec.nodes > 1, spec.nodes <= BrokerSpec.nodesMax {
+            let members = (1...spec.nodes).map { "127.0.0.\($0):{port2}" }.joined(separator: ",")
+            settings += ["listeners.links={host}:{port2}", "cluster.nodes=\(members)"]
+            spec.settleSeconds = 1
+        }
+        settings += options.filter { !$0.hasPrefix("nodes=") }
+        spec.start += settings.flatMap { ["--set", $0] }
+        return spec
+    }
+
+    private static func mosquitto(_ program: String, _ tls: Bool) -> BrokerSpec {
+        var spec = BrokerSpec(name: "", start: [program, "-c", "{data}/mosquitto.conf"])
+        var lines = ["listener {port} {host}"]
+        // Started by root, mosquitto would switch to a user that cannot read the key.
+        if tls {
+            lines += ["certfile {data}/certificate.pem", "keyfile {data}/key.pem", "user root"]
+        }
+        lines += [
+            "allow_anonymous true", "set_tcp_nodelay true", "max_inflight_messages 0",
+            "max_queued_messages 0", "persistence false", "log_type error",
+        ]
+        spec.files = ["mosquitto.conf": lines.joined(separator: "\n") + "\n"]
+        spec.version = [program, "-h"]
+        spec.loops = 1
+        return spec
+    }
+
+    private static func flashMQ(_ program: String, _ tls: Bool) -> BrokerSpec {
+        var spec = BrokerSpec(name: "", start: [program, "--config-file", "{data}/flashmq.conf"])
+        var lines = [
+            "thread_count 1", "allow_anonymous true", "log_level error",
+            "max_qos_msg_pending_per_client 65535", "max_qos_bytes_pending_per_client 1073741824",
+            "client_max_write_buffer_size 268435456", "listen {", "protocol mqtt", "port {port}",
+            "inet_protocol ip4", "inet4_bind_address {host}", "tcp_nodelay true",
+        ]
+        if tls { lines += ["fullchain {data}/certificate.pem", "privkey {data}/key.pem"] }
+        spec.files = ["flashmq.conf": lines.joined(separator: "\n") + "\n}\n"]
+        spec.version = [program, "--version"]
+        spec.loops = 1
+        return spec
+    }
+
+    /// Persistent sessions get quorum queues, which sync a message before it is acknowledged.
+    private static func rabbitMQ(_ program: String) -> BrokerSpec {
+        // Erlang would start its port mapper as a daemon that outlives the run. One that is started
+        // here belongs to the broker's process group.
+        var spec = BrokerSpec(name: "", start: ["/bin/sh", "-c", "epmd & exec \"$0\"", program])
+        spec.files = [
+            "plugins": "[rabbitmq_mqtt].\n",
+            "rabbitmq.conf": """
+            listeners.tcp = none
+            distribution.listener.interface = {host}
+            mqtt.listeners.tcp.1 = {host}:{port}
+            mqtt.tcp_listen_options.backlog = 4096
+            mqtt.tcp_listen_options.nodelay = true
+            mqtt.durable_queue_type = quorum
+            mqtt.prefetch = 1000
+            log.console = true
+            log.console.level = warning
+            log.file = false
+
+            """,
+        ]
+        let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
+        spec.environment = [
+            "PATH": folder(of: program) + ":" + path, "HOME": "{data}",
+            "ERL_EPMD_ADDRESS": "{host}", "ERL_EPMD_PORT": "{port2}",
+            "RABBITMQ_DIST_PORT": "{port3}", "RABBITMQ_NODENAME": "compare@localhost",
+            "RABBITMQ_CONFIG_FILE": "{data}/rabbitmq.conf",
+            "RABBITMQ_ENABLED_PLUGINS_FILE": "{data}/plugins",
+            "RABBITMQ_MNESIA_BASE": "{data}/data", "RABBITMQ_LOG_BASE": "{data}/log",
+            // Makes the start script replace itself with the broker.
+            "RUNNING_UNDER_SYSTEMD": "true",
+        ]
+        spec.readySeconds = 120
+        spec.settleSeconds = 1
+        return spec
+    }
+}

@@ -1,0 +1,61 @@
+/// The outcome of a comparison in words: one entry for each broker.
+package struct Verdict: Sendable {
+    /// What a comparison found about one broker.
+    package struct Entry: Sendable, Equatable {
+        package var broker: String
+        /// Whether every run finished without a lost, duplicated, reordered or damaged message.
+        package var isCorrect: Bool
+        /// How the broker compares with the baseline, and whether it delivered correctly.
+        package var text: String
+    }
+
+    /// The first entry is the baseline's.
+    package let entries: [Entry]
+
+    package init(_ records: [RunRecord]) {
+        let table = RatioTable(records)
+        // At a fixed rate, all brokers that keep up have the same throughput.
+        let isSaturated = records.allSatisfy { $0.head.offeredPerSecond == nil }
+        let names = records.isEmpty ? [] : [table.base] + table.blocks.map(\.broker)
+        entries = names.map { name in
+            let runs = records.filter { $0.head.broker.name == name }
+            let faulty = runs.count { SummarySection.verdict($0).0 == false }
+            var sentences = ["Baseline."]
+            if let block = table.blocks.first(where: { $0.broker == name }) {
+                let ratios = block.rows.compactMap { Self.phrase($0, isSaturated) }
+                let base = NumberText.short(table.base, 30)
+                sentences =
+                    ratios.isEmpty
+                    ? [] : ["Relative to \(base): \(ratios.joined(separator: ", "))."]
+            }
+            sentences.append(
+                faulty == 0
+                    ? "No delivery faults." : "Delivery faults in \(faulty) of \(runs.count) runs.")
+            let refused = runs.reduce(0.0) { $0 + Double($1.end?.connectsRefused ?? 0) }
+            if refused > 0 {
+                sentences.append("\(NumberText.fixed(refused, 0)) connections failed to open.")
+            }
+            return Entry(
+                broker: name, isCorrect: faulty == 0, text: sentences.joined(separator: " "))
+        }
+    }
+
+    /// Formats the verdict for a terminal.
+    package func text() -> String { entries.map { "\($0.broker): \($0.text)\n" }.joined() }
+
+    private static func phrase(_ row: RatioTable.Row, _ isSaturated: Bool) -> String? {
+        let noun: String? =
+            switch row.metric {
+            case .received: isSaturated ? "throughput" : nil
+            case .cpu: "CPU per message"
+            case .p50: "median latency"
+            case .p99: "p99 latency"
+            case .bytesPerConnection: "memory per connection"
+            case .connects: "connection rate"
+            case .p999, .cpuUser, .syscalls, .cores, .memory: nil
+            }
+        guard let noun, let ratio = row.ratio else { return nil }
+        let doubt = row.above > 0 && row.below > 0 ? " (the rounds disagree)" : ""
+        return "\(NumberText.number(ratio.median)) times the \(noun)\(doubt)"
+    }
+}

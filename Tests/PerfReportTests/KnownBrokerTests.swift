@@ -1,0 +1,43 @@
+import PerfReport
+import Testing
+
+@Suite struct KnownBrokerTests {
+    private func spec(_ text: String, usesTLS: Bool = false) throws -> BrokerSpec {
+        try KnownBroker.spec(text, usesTLS: usesTLS, generator: "/nowhere/apus-perf")
+    }
+
+    @Test(arguments: KnownBroker.allCases)
+    func `each kind is named after itself and starts the given program`(kind: KnownBroker) throws {
+        let spec = try spec("\(kind.rawValue)=/bin/true")
+        #expect(spec.name == kind.rawValue)
+        #expect(spec.start.contains("/bin/true"))
+    }
+
+    @Test func `apus takes a name, a number of nodes and settings`() throws {
+        let spec = try spec("three:apus=/bin/true,nodes=3,cluster.voters=1,loops=2")
+        #expect(spec.name == "three" && spec.nodes == 3 && spec.loops == 2)
+        #expect(spec.start.contains("cluster.voters=1") && spec.start.contains("loops=2"))
+        #expect(!spec.start.contains("nodes=3") && !spec.start.contains("loops=1"))
+        #expect(
+            spec.start.contains(
+                "cluster.nodes=127.0.0.1:{port2},127.0.0.2:{port2},127.0.0.3:{port2}"))
+    }
+
+    @Test func `the forwarder is the generator itself`() throws {
+        #expect(try spec("forwarder").start.prefix(2) == ["/nowhere/apus-perf", "forwarder"])
+    }
+
+    @Test(arguments: [
+        ("", false, "the kind must be one of"), ("emqx", false, "the kind must be one of"),
+        ("flashmq=/nowhere/flashmq", false, "program not found"),
+        ("mosquitto=/bin/true,loops=2", false, "only apus takes options"),
+        ("apus=/bin/true,loops", false, "OPTION=VALUE"),
+        ("apus=/bin/true,nodes=many", false, "must be between 1 and 9"),
+        ("forwarder", true, "--tls works with"),
+    ])
+    func `a mistake is reported`(text: String, usesTLS: Bool, words: String) {
+        let error = #expect(throws: ComparisonError.self) { try spec(text, usesTLS: usesTLS) }
+        #expect(error?.subject == "--broker \(text)")
+        #expect(error?.reason.contains(words) == true)
+    }
+}
