@@ -160,7 +160,7 @@ clients: ## test with third-party MQTT clients
 	$(SWIFT) build -c release --product apus
 	Tests/Conformance/clients.sh
 
-soak: deps ## check one node with the model of mqload; skipped without mqload
+soak: deps ## check one node with the model of mqload; needs mqload
 	$(SWIFT) build -c release --product apus
 	Tests/Conformance/soak.sh $(ARGS)
 
@@ -201,13 +201,13 @@ bench-baselines: ## write the measured costs as the new ceilings
 	@Packaging/install-deps.sh --bench
 	$(BENCH) baselines
 
-bench-targets: ## measure the tables of Docs/PERFORMANCE.md (MQLOAD=path) [ARGS="--only fan"]
+bench-targets: ## measure the tables of Docs/PERFORMANCE.md [ARGS="--only burst"]
 	Packaging/install-deps.sh --clients
 	$(SWIFT) build -c release --product apus
 	$(SWIFT) build -c release --product apus-perf
-	Perf/targets.py --mqload $(MQLOAD) $(ARGS)
+	Perf/targets.py $(ARGS)
 
-cluster-costs: deps ## measure CPU and latency per message on three nodes; skipped without mqload
+cluster-costs: deps ## measure CPU and latency per message on three nodes; needs mqload
 	$(SWIFT) build -c release --product apus
 	Tests/Checker/costs.py $(ARGS)
 

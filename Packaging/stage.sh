@@ -36,7 +36,7 @@ done
 sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
 
 install -m 644 "$repository"/{README.md,CHANGELOG.md,LICENSE} "$share/doc/apus"
-install -m 644 "$repository"/Docs/*.{md,png} "$share/doc/apus/Docs"
+install -m 644 "$repository"/Docs/*.* "$share/doc/apus/Docs"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""What a message costs in a cluster of three nodes, by mqload: the table of Docs/PERFORMANCE.md.
+"""What a message costs in a cluster of three nodes, measured with mqload.
 
     costs.py [--rounds 5] [--seconds 2] [--set NAME=VALUE ...]
 
@@ -76,8 +76,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="apus-costs-") as folder:
         work = pathlib.Path(folder)
         if not (mqload := find_mqload(work)):
-            print("skipped: mqload is not on the PATH, nor named by MQLOAD")
-            return 0
+            sys.exit("error: mqload not found; set MQLOAD to its path (see Docs/BENCHMARKING.md)")
         with contextlib.closing(Cluster(work, 3, random.Random(1), settings)) as cluster:
             bench = Bench(mqload, cluster.nodes, options)
             for name, load in TRANSIENT.items():

@@ -87,8 +87,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="apus-soak-") as folder:
         work = pathlib.Path(folder)
         if not (mqload := find_mqload(work)):
-            print("skipped: mqload is not on the PATH, nor named by MQLOAD")
-            return 0
+            sys.exit("error: mqload not found; set MQLOAD to its path (see Docs/BENCHMARKING.md)")
         with contextlib.closing(Cluster(work, options.nodes, rng)) as cluster:
             balancer = Balancer(cluster.nodes, rng)
             runs = [

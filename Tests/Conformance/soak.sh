@@ -6,14 +6,16 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 seeds="${1:-20}" seconds="${2:-10}"
-shared="${APUS_SHARED:-$(dirname "$PWD")/shared}"
-if [ ! -d "$shared/mqload" ]; then
-    echo "skipped: $shared/mqload does not exist"
-    exit 0
+mqload="${MQLOAD:-$(command -v mqload)}"
+if [ ! -x "$mqload" ]; then
+    if [ -n "${MQLOAD_OPTIONAL:-}" ]; then
+        echo "skipped: the soak test needs mqload, which was not found"
+        exit 0
+    fi
+    echo "error: mqload not found; set MQLOAD to its path (see Docs/BENCHMARKING.md)" >&2
+    exit 1
 fi
 . Tests/Conformance/serve.sh
-cp -r "$shared/mqload" "$work/mqload" && chmod -R u+w "$work/mqload"
-make -s -C "$work/mqload" mqload || exit 1
 
 failed=0 runs=0
 # A server for each run: retained messages of earlier runs would make replays longer than half of a
@@ -24,7 +26,7 @@ for poller in ${APUS_POLLERS:-epoll io_uring}; do
         for ((seed = 1; seed <= seeds; seed++)); do
             runs=$((runs + 1))
             start_apus --set "poller=$poller" || exit 1
-            if ! "$work/mqload/mqload" soak --port "$(port tcp)" ${apus_pid:+--pid "$apus_pid"} \
+            if ! "$mqload" soak --port "$(port tcp)" ${apus_pid:+--pid "$apus_pid"} \
                 --seed "$seed" --duration "$seconds" --offline --share $version \
                 >"$work/out" 2>"$work/table"; then
                 failed=$((failed + 1))

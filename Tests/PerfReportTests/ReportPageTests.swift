@@ -194,7 +194,7 @@ import Testing
         #expect(sections[1].hasPrefix("Verdict"))
         #expect(sections[1].contains("Baseline. No delivery faults."))
         #expect(sections[1].contains("Relative to apus: "))
-        #expect(sections[1].contains("times the p99 latency. Delivery faults in 1 of 5 runs."))
+        #expect(sections[1].contains("times the CPU per message. Delivery faults in 1 of 5 runs."))
         for title in ["Latency by percentile", "Throughput over time"] {
             let section = try #require(sections.first { $0.hasPrefix(title) })
             let plot = section.components(separatedBy: "</figcaption>")[1]

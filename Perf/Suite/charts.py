@@ -1,0 +1,84 @@
+"""Draws the results as SVG bar charts. Each panel has its own linear scale, which starts at zero."""
+
+import dataclasses
+import html
+
+from . import rows
+from .results import Results
+from .tables import quantity
+
+WIDTH = 900
+LINE_HEIGHT = 20
+CHARACTER_WIDTH = 7
+VALUE_WIDTH = 80
+COLOURS = {rows.APUS: "#0b62c4", rows.TWO_LOOPS: "#0b62c4", rows.BASELINE: "#9cc3ee", rows.FORWARDER: "#d0d4d9"}
+PEER_COLOUR = "#7d8590"
+
+
+@dataclasses.dataclass
+class Panel:
+    """Each bar has a label, the broker that decides its colour, and a value."""
+
+    title: str
+    metric: str
+    bars: list[tuple[str, str, float]]
+
+
+def text(x: float, y: float, words: str, style: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}"{style}>{html.escape(words)}</text>\n'
+
+
+def draw_panel(panel: Panel, left: int, top: int, width: int) -> str:
+    axis = left + CHARACTER_WIDTH * max(14, *(len(label) for label, _, _ in panel.bars))
+    scale = (left + width - axis - VALUE_WIDTH) / (max(value for _, _, value in panel.bars) or 1)
+    parts = [text(left, top + 14, panel.title, ' font-weight="bold"')]
+    for index, (label, broker, value) in enumerate(panel.bars, 1):
+        y, length = top + index * LINE_HEIGHT + 2, max(value * scale, 1)
+        parts += [
+            text(axis - 6, y + 12, label, ' text-anchor="end"'),
+            f'<rect x="{axis}" y="{y}" width="{length:.1f}" height="15" fill="{COLOURS.get(broker, PEER_COLOUR)}"/>\n',
+            text(axis + length + 6, y + 12, quantity(panel.metric, value)),
+        ]
+    return "".join(parts)
+
+
+def draw(title: str, panels: list[Panel], columns: int) -> str:
+    parts, top, width = [text(12, 24, title, ' font-size="15" font-weight="bold"')], 40, (WIDTH - 24) // columns
+    for first in range(0, len(panels), columns):
+        line = panels[first:first + columns]
+        parts += [draw_panel(panel, 12 + index * width, top, width) for index, panel in enumerate(line)]
+        top += (max(len(panel.bars) for panel in line) + 2) * LINE_HEIGHT
+    return (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top}" width="{WIDTH}" role="img" '
+        f'font-family="sans-serif" font-size="12" fill="#1f2328"><title>{html.escape(title)}</title>\n'
+        f'<rect width="{WIDTH}" height="{top}" fill="#fff"/>\n{"".join(parts)}</svg>\n')
+
+
+def by_broker(results: Results, tables: list[str], metrics: list[str]) -> list[Panel]:
+    return [
+        Panel(row.title + (f": {metric}" if len(metrics) > 1 else ""), metric, [
+            (broker, broker, value) for broker in results.runs.get(row.name, {})
+            if (value := results.median(row.name, broker, metric)) is not None])
+        for row in rows.ROWS if row.table in tables for metric in metrics]
+
+
+def by_row(results: Results, table: str, metric: str, title: str) -> Panel:
+    return Panel(title, metric, [
+        (row.name, rows.APUS, value) for row in rows.ROWS
+        if row.table == table and (value := results.median(row.name, rows.APUS, metric)) is not None])
+
+
+def render(results: Results) -> dict[str, tuple[str, str]]:
+    """The title and the SVG of each chart, by name. The SVG is empty if nothing was measured."""
+    charts = {
+        "fleet-cpu": ("Fleets: broker CPU per delivery", by_broker(results, ["fleet"], ["cpu"])),
+        "fleet-latency": ("Fleets: latency", by_broker(results, ["fleet", "tls"], ["p50", "p99"])),
+        "saturated-cpu": ("Saturation: broker CPU per delivery", by_broker(results, ["saturated", "burst"], ["cpu"])),
+        "bifromq-latency": ("BifroMQ's scenarios on Apus: latency", [
+            by_row(results, "bifromq", metric, metric) for metric in ("p50", "p99")]),
+    }
+    drawn = {}
+    for name, (title, panels) in charts.items():
+        filled = [panel for panel in panels if panel.bars]
+        drawn[name] = (title, draw(title, filled, columns=2) if filled else "")
+    return drawn

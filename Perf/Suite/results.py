@@ -1,0 +1,74 @@
+"""The measured values of the rows, and the file that keeps them."""
+
+import dataclasses
+import json
+import pathlib
+import statistics
+from typing import Any
+
+# The metrics of one run, by name. Times are in microseconds.
+Run = dict[str, float]
+
+
+@dataclasses.dataclass
+class Results:
+    """`runs` maps a row and a broker to the broker's runs, in the order of the rounds."""
+
+    conditions: dict[str, str] = dataclasses.field(default_factory=dict)
+    runs: dict[str, dict[str, list[Run]]] = dataclasses.field(default_factory=dict)
+
+    @staticmethod
+    def read(path: pathlib.Path) -> "Results":
+        return Results(**json.loads(path.read_text())) if path.exists() else Results()
+
+    def write(self, path: pathlib.Path) -> None:
+        path.write_text(json.dumps(dataclasses.asdict(self), indent=1, ensure_ascii=False) + "\n")
+
+    def values(self, row: str, broker: str, metric: str) -> list[float]:
+        return [run[metric] for run in self.runs.get(row, {}).get(broker, []) if metric in run]
+
+    def median(self, row: str, broker: str, metric: str) -> float | None:
+        values = self.values(row, broker, metric)
+        return statistics.median(values) if values else None
+
+    def take(self, row: str, lines: str, brokers: dict[str, str]) -> None:
+        """Replaces a row with the runs that apus-perf wrote. `brokers` maps their names to ours."""
+        runs: dict[str, list[Run]] = {broker: [] for broker in brokers.values()}
+        broker = ""
+        for line in map(json.loads, lines.splitlines()):
+            if "machine" in line:
+                broker = brokers[line["broker"]["name"]]
+                self._describe(broker, line)
+            elif "lost" in line:
+                runs[broker].append(metrics(line))
+        self.runs[row] = runs
+
+    def _describe(self, broker: str, head: dict[str, Any]) -> None:
+        machine = head["machine"]
+        self.conditions["Processor"] = f"{machine['cpu_model']}, {machine['cpu_count']} cores"
+        self.conditions["Kernel"] = ".".join(machine["kernel"].split("-")[0].split(".")[:2])
+        if "," not in broker and (version := head["broker"].get("version")):
+            self.conditions[broker] = version
+
+
+def metrics(end: dict[str, Any]) -> Run:
+    """Extracts the metrics from the `end` line of a run."""
+    def percentile(wanted: float) -> float | None:
+        points = end.get("latency_us", {}).get("points", [])
+        return next((point["value_us"] for point in points if point["percentile"] >= wanted), None)
+
+    found = {
+        "rate": end["received_per_second"],
+        "cpu": sum(end["cpu_us_per_message"].values()) if "cpu_us_per_message" in end else None,
+        "p50": percentile(50),
+        "p99": percentile(99),
+        "delay": end.get("send_delay_us", {}).get("p50"),
+        "bytes": end.get("bytes_per_connection"),
+        "connects": end.get("connects_per_second"),
+        "refused": end.get("connects_refused"),
+        "stored": end.get("storing", {}).get("per_second"),
+        "store_cpu": end.get("storing", {}).get("cpu_us_per_message"),
+        "faults": sum(end.get(key, 0) for key in ("lost", "duplicates", "order_violations", "misrouted", "corrupt")),
+        "generator_bound": int(end.get("generator_bound", False)),
+    }
+    return {name: float(f"{value:.4g}") for name, value in found.items() if value is not None}

@@ -1,0 +1,103 @@
+"""The workloads that are measured, and their targets."""
+
+import dataclasses
+
+APUS = "Apus"
+TWO_LOOPS = "Apus, 2 loops"
+BASELINE = "earlier Apus"
+MOSQUITTO = "mosquitto"
+FLASHMQ = "FlashMQ"
+RABBITMQ = "RabbitMQ"
+FORWARDER = "forwarder"
+PEERS = (MOSQUITTO, FLASHMQ)
+STORED = "pair -q 1 -s 256 --publishers 20 -F 50 --persistent --cross-nodes"
+
+
+@dataclasses.dataclass(frozen=True)
+class Target:
+    """Apus's `metric` must be at most `limit`: by itself, or as a ratio to the best of `peers`."""
+
+    metric: str
+    limit: float
+    peers: tuple[str, ...] = ()
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    """One `apus-perf compare` run. `options` are added to the --broker of each Apus."""
+
+    name: str
+    table: str
+    title: str
+    scenario: str
+    others: tuple[str, ...] = ()
+    targets: tuple[Target, ...] = ()
+    options: str = ""
+    rounds: int = 3
+    warmup: float = 0.5
+    seconds: float = 2
+    uses_tls: bool = False
+
+
+def saturated(name: str, table: str, title: str, preset: str, others: tuple[str, ...], target: Target) -> Row:
+    return Row(name, table, title, f"preset {preset}", others, (target,), warmup=0.3, seconds=1)
+
+
+def burst(preset: str, title: str) -> Row:
+    return saturated(preset, "burst", title, preset, (BASELINE, *PEERS, FORWARDER), Target("cpu", 1.1, (BASELINE,)))
+
+
+def bifromq(preset: str, nodes: int, voters: int) -> Row:
+    """A scenario of BifroMQ's test report, scaled from 32 cores to one loop for each node."""
+    name = f"{preset}_{nodes}n" + (f"{voters}v" if preset.startswith("false") else "")
+    return Row(
+        name, "bifromq", f"`{name}`", f"preset {preset} --scale 0.03125 --cross-nodes",
+        options=f",nodes={nodes},cluster.voters={voters}" if nodes > 1 else "", rounds=1)
+
+
+ROWS = [
+    Row("A", "fleet", "A. 8,000 devices, 8,000/s", "preset fleet-8k", (*PEERS, FORWARDER),
+        (Target("cpu", 0.85, PEERS), Target("p50", 1.2, PEERS))),
+    Row("B", "fleet", "B. 1,000 devices, 1,000/s, persistent", "preset fleet-1k-persistent", (*PEERS, RABBITMQ),
+        (Target("cpu", 2.5, (MOSQUITTO,)),)),
+    Row("C", "fleet", "C. 8,000 devices, 8,000/s, persistent", "preset fleet-8k-persistent", PEERS,
+        (Target("cpu", 1, (MOSQUITTO,)), Target("p99", 3000))),
+    Row("D", "fleet", "D. As B, on three nodes", "preset fleet-1k-persistent", (BASELINE,),
+        (Target("cpu", 0.5, (BASELINE,)), Target("p99", 0.5, (BASELINE,))), options=",nodes=3"),
+    saturated("E", "saturated", "E. 50,000 topics, 64 B", "many-topics", (TWO_LOOPS, *PEERS, FORWARDER),
+              Target("cpu", 0.4, (FLASHMQ,))),
+    saturated("F", "saturated", "F. 128 KiB messages", "large-messages", (*PEERS, FORWARDER),
+              Target("cpu", 1, (FLASHMQ,))),
+    Row("G", "memory", "G. Idle connection, persistent session", "preset idle-persistent", PEERS,
+        (Target("bytes", 900),), rounds=1, seconds=1),
+    Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (BASELINE, *PEERS),
+        (Target("p99", 20_000), Target("refused", 0)), rounds=1, uses_tls=True),
+    burst("burst-qos0", "1 pair, QoS 0, 16 B"),
+    burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
+    burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
+    Row("idle", "memory", "Idle connection, clean session", "idle -c 15000", PEERS, rounds=1, seconds=0.5),
+    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 1000", rounds=1, seconds=0.5,
+        uses_tls=True),
+    Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
+        rounds=1, seconds=0.5),
+    Row("stored-1n", "stored", "One node", STORED, rounds=1),
+    Row("stored-3n", "stored", "Three nodes, three voters", STORED, options=",nodes=3", rounds=1),
+    Row("offline", "offline", "1,000 offline sessions", "offline -q 1 -s 256 --subscribers 1000 --messages 100 -F 20",
+        (MOSQUITTO,), rounds=1),
+    bifromq("true_2k_2k_q0_p32_100mps", 1, 1),
+    bifromq("true_2k_2k_q1_p32_100mps", 1, 1),
+    bifromq("true_100k_100k_q1_p256_1mps", 1, 1),
+    bifromq("share_100k_1000_q1_p256_1mps", 1, 1),
+    bifromq("fanout_1_100000_q1_p256_1mps", 1, 1),
+    bifromq("true_5k_5k_q0_p32_100mps", 3, 3),
+    bifromq("true_4k_4k_q1_p32_100mps", 3, 3),
+    bifromq("true_200k_200k_q1_p256_1mps", 3, 3),
+    bifromq("share_200k_2000_q1_p256_1mps", 3, 3),
+    bifromq("fanout_1_200000_q1_p256_1mps", 3, 3),
+    bifromq("false_15k_15k_q1_p256_1mps", 1, 1),
+    bifromq("false_30k_30k_q1_p256_1mps", 3, 1),
+    bifromq("false_15k_15k_q1_p256_1mps", 3, 3),
+    bifromq("false_300_300_q1_p32_50mps", 1, 1),
+    bifromq("false_900_900_q1_p32_50mps", 3, 1),
+    bifromq("false_300_300_q1_p32_50mps", 3, 3),
+]

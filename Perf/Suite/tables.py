@@ -1,0 +1,124 @@
+"""Formats the results as the Markdown tables of Docs/PERFORMANCE.md and README.md."""
+
+import re
+import statistics
+from collections.abc import Iterable
+
+from .results import Results
+from .rows import APUS, FLASHMQ, MOSQUITTO, ROWS, Row, Target
+
+TITLES = {
+    "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
+    "connects": "Connections/s", "refused": "Refused", "stored": "Stored/s", "store_cpu": "CPU to store",
+    "faults": "Faults",
+}
+TIMES = {"cpu", "p50", "p99", "delay", "store_cpu"}
+COLUMNS = {
+    "fleet": ["cpu", "p50", "p99", "delay", "faults"],
+    "saturated": ["cpu", "rate", "faults"],
+    "memory": ["bytes", "connects"],
+    "tls": ["p50", "p99", "connects", "refused", "faults"],
+    "burst": ["cpu", "rate", "faults"],
+    "stored": ["rate", "cpu", "p50", "p99", "faults"],
+    "offline": ["stored", "store_cpu", "cpu", "faults"],
+    "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
+}
+HEADLINE = {
+    "A": "Fleet: 8,000 devices, 8,000 messages/s",
+    "C": "The same, to persistent sessions",
+    "B": "Fleet: 1,000 devices, 1,000 messages/s, to persistent sessions",
+    "E": "Burst: 10 publishers over 50,000 topics",
+    "burst-qos1": "Burst: 10 publishers with one topic each",
+}
+MISSING = "–"
+
+
+def number(value: float) -> str:
+    """Three significant digits."""
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.0f}" if abs(rounded) >= 100 else f"{rounded:g}"
+
+
+def quantity(metric: str, value: float | None) -> str:
+    if value is None:
+        return MISSING
+    if metric not in TIMES:
+        return number(value)
+    return f"{number(value / 1000)} ms" if value >= 1000 and metric in ("p50", "p99") else f"{number(value)} µs"
+
+
+def spread(values: list[float]) -> str:
+    return f" [{number(min(values))} to {number(max(values))}]" if len(values) > 1 else ""
+
+
+def markdown(titles: list[str], lines: Iterable[list[str]]) -> str:
+    body = ["| " + " | ".join(cells) + " |\n" for cells in lines]
+    if not body:
+        return "Not measured.\n"
+    return "| " + " | ".join(titles) + " |\n" + "|---" * len(titles) + "|\n" + "".join(body)
+
+
+def cell(results: Results, row: Row, broker: str, metric: str) -> str:
+    values = results.values(row.name, broker, metric)
+    if not values:
+        return MISSING if results.runs[row.name][broker] else "failed"
+    if metric == "faults":
+        return number(sum(values))
+    text = quantity(metric, statistics.median(values))
+    if metric == "rate" and results.median(row.name, broker, "generator_bound"):
+        return text + " †"
+    return text + (spread(values) if metric == "cpu" else "")
+
+
+def details(results: Results, table: str) -> str:
+    """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
+    rows = [row for row in ROWS if row.table == table and row.name in results.runs]
+    has_peers = any(row.others for row in rows)
+    return markdown(
+        ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
+        ([row.title if index == 0 else "", *[broker] * has_peers,
+          *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
+         for row in rows for index, broker in enumerate(results.runs[row.name])))
+
+
+def judge(results: Results, row: Row, target: Target) -> list[str]:
+    """The cells of one target. A ratio is the median of the ratios of single rounds."""
+    metric = target.metric
+    values = results.values(row.name, APUS, metric)
+    cells = [row.title, TITLES[metric], quantity(metric, results.median(row.name, APUS, metric))]
+    if target.peers:
+        medians = {peer: results.median(row.name, peer, metric) or 0 for peer in target.peers}
+        best = min(medians, key=lambda peer: medians[peer])
+        if not medians[best]:
+            return [*cells, f"{best}: not measured", MISSING, f"≤ {target.limit:g}", "unknown"]
+        others = results.values(row.name, best, metric)
+        values = [own / other for own, other in zip(values, others, strict=False) if other]
+        ratio = number(statistics.median(values)) + spread(values) if values else MISSING
+        cells += [f"{best}: {quantity(metric, medians[best])}", ratio, f"≤ {target.limit:g}"]
+    else:
+        cells += ["", "", f"≤ {quantity(metric, target.limit)}"]
+    if not values or any(results.values(row.name, APUS, "faults")):
+        return [*cells, "**failed**"]
+    return [*cells, "met" if statistics.median(values) <= target.limit else "**missed**"]
+
+
+def render(results: Results) -> dict[str, str]:
+    """All tables, by the name of their marker in the pages."""
+    tables = {
+        "targets": markdown(
+            ["Workload", "Measure", "Apus", "Compared with", "Ratio", "Target", "Result"],
+            (judge(results, row, target) for row in ROWS if row.name in results.runs for target in row.targets)),
+        "conditions": markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items())),
+        "headline": markdown(
+            ["Workload, QoS 1", APUS, MOSQUITTO, FLASHMQ],
+            ([title, *(quantity("cpu", results.median(name, one, "cpu")) for one in (APUS, MOSQUITTO, FLASHMQ))]
+             for name, title in HEADLINE.items() if name in results.runs)),
+    }
+    return tables | {table: details(results, table) for table in COLUMNS}
+
+
+def fill(page: str, blocks: dict[str, str]) -> str:
+    """Replaces the text between each `<!-- results: NAME -->` and the next `<!-- end -->`."""
+    return re.sub(
+        r"<!-- results: ([\w-]+) -->\n.*?<!-- end -->",
+        lambda found: f"<!-- results: {found[1]} -->\n\n{blocks[found[1]]}\n<!-- end -->", page, flags=re.DOTALL)
