@@ -15,7 +15,8 @@ struct ConnectionRecord {
     /// The number of io_uring requests in flight (receive, send, cancel). The record is not reused
     /// until they have completed. Always zero with epoll.
     var operations: UInt8
-    /// Index into the stage's own arena (TLS, PROXY header), or -1.
+    /// Index into the stage's own arena (TLS, PROXY header), or -1. The stage `open` has no arena,
+    /// and stores `largePacketSize` here.
     var stageSlot: Int32
     /// The maximum number of unconsumed input bytes that may be buffered.
     var inputLimit: UInt32
@@ -32,6 +33,13 @@ struct ConnectionRecord {
     var outputCount: Int
     /// The loop's internal timer for this connection: the flush, linger or handshake timeout.
     var deadline: TimerID
+
+    /// The size last passed to `expectPacket`, while the peer keeps sending large packets.
+    /// Otherwise 0, which it always is in stages other than `open`.
+    var largePacketSize: Int {
+        get { stage == .open && stageSlot > 0 ? Int(stageSlot) : 0 }
+        set { if stage == .open { stageSlot = newValue > 0 ? Int32(clamping: newValue) : -1 } }
+    }
 
     static var free: ConnectionRecord {
         ConnectionRecord(
@@ -79,7 +87,7 @@ struct ConnectionFlags: OptionSet, Sendable {
     static let readable = ConnectionFlags(rawValue: 1 << 12)
     /// epoll: the socket's send buffer is full. An edge will report when it is writable again.
     static let writeBlocked = ConnectionFlags(rawValue: 1 << 13)
-    /// io_uring: the multishot receive, or a send, is in flight.
+    /// io_uring: the multishot receive (or the poll request in its place), or a send, is in flight.
     static let receiveArmed = ConnectionFlags(rawValue: 1 << 14)
     static let sendInFlight = ConnectionFlags(rawValue: 1 << 15)
     /// Output rose above the high watermark and has not fallen to the low one.

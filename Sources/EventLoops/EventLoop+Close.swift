@@ -176,7 +176,7 @@ extension EventLoop {
         case .received(let id, _, _, let isLast):
             if isLast, table.find(id) != nil { operationEnded(id.index) }
         case .receiveEnded(let id, _), .sent(let id, _), .cancelEnded(let id),
-            .connecting(let id):
+            .connecting(let id), .receivable(let id):
             if table.find(id) != nil { operationEnded(id.index) }
         case .accepted(_, let result, _):
             if result >= 0 { System.close(result) }

@@ -10,7 +10,37 @@ import CLinux
 ///   uring:  | small tail | provided buffer |        the tail goes in the buffer's headroom; with a
 ///                                                   large tail, input is appended to its block
 /// ```
+/// A peer that sends large packets (see `expectPacket`) is read as with epoll on both pollers, one
+/// packet per `recv`, so that its packets are not copied. With io_uring, a poll request then takes
+/// the place of the multishot receive.
 extension EventLoop {
+    /// Smaller packets are cheaper to copy than to read one by one.
+    private static var largePacketMin: Int { 32 * 1024 }
+    /// A read extends this far beyond a large packet. It thus shows whether more input is waiting,
+    /// and includes the header of the next packet.
+    private static var lookahead: Int { 512 }
+    /// The largest block that is allocated for input that has been announced but not received.
+    private static var expectedBlockMax: Int { 256 * 1024 }
+
+    /// The outcome of reading from a socket with `recv`.
+    private enum DirectRead {
+        case emptied
+        case mayHaveMore
+        /// `result` is 0 at EOF, otherwise a negated errno.
+        case ended(result: Int)
+    }
+
+    /// Tells the loop that the unconsumed input is the start of a packet of `size` bytes. Call it
+    /// from `received`. It affects only the sizes of reads and blocks, and only without TLS.
+    package func expectPacket(_ connection: ConnectionID, size: Int) {
+        guard size >= Self.largePacketMin, let record = findOpen(connection),
+            record.pointee.stage == .open, size <= Int(record.pointee.inputLimit)
+        else { return }
+        let isFirst = record.pointee.largePacketSize == 0
+        record.pointee.largePacketSize = size
+        if isFirst { cancelReceive(record, connection) }
+    }
+
     /// Sets how much unconsumed input a connection may buffer. A connection that exceeds the limit
     /// is closed with `inputLimit`.
     package func setInputLimit(_ connection: ConnectionID, _ limit: Int) {
@@ -58,19 +88,26 @@ extension EventLoop {
     /// At the end of a turn, cancels the receives of connections that are still paused. Cancelling
     /// is deferred until now because most pauses wait for a response that arrives in the same turn.
     func cancelReceives() {
-        guard case .uring(let poller) = poller else { return }
         let count = state.pointee.pausing.count
         for position in 0..<count {
             let id = state.pointee.pausing[position]
-            guard let record = table.find(id),
-                record.pointee.flags.isSuperset(of: [.paused, .receiveArmed]),
-                record.pointee.flags.isDisjoint(with: [.closing, .receiveCancelled])
-            else { continue }
-            record.pointee.flags.insert(.receiveCancelled)
-            record.pointee.operations += 1
-            poller.cancelReceive(id)
+            guard let record = table.find(id), record.pointee.flags.contains(.paused) else {
+                continue
+            }
+            cancelReceive(record, id)
         }
         state.pointee.pausing.removeFirst(count)
+    }
+
+    private func cancelReceive(
+        _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
+    ) {
+        guard case .uring(let poller) = poller, record.pointee.flags.contains(.receiveArmed),
+            record.pointee.flags.isDisjoint(with: [.closing, .receiveCancelled])
+        else { return }
+        record.pointee.flags.insert(.receiveCancelled)
+        record.pointee.operations += 1
+        poller.cancelReceive(id)
     }
 
     func enlistReady(
@@ -115,6 +152,63 @@ extension EventLoop {
         }
     }
 
+    // MARK: Reading with recv
+
+    /// Performs one receive, or one for each large packet until `readSize` bytes have been read.
+    private func readDirectly(_ index: Int32) -> DirectRead {
+        let record = table[index]
+        var budget = options.readSize
+        while true {
+            let room = roomForRead(record)
+            let count = System.receive(
+                record.pointee.descriptor, room.baseAddress.unsafelyUnwrapped, room.count)
+            guard count > 0 else { return .ended(result: count) }
+            deliverRead(index, count)
+            if count < room.count { return .emptied }
+            budget -= count
+            guard budget > 0, record.pointee.largePacketSize > 0,
+                record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery])
+            else { return .mayHaveMore }
+        }
+    }
+
+    /// Returns where the next read goes: into the read buffer, leaving space for a small tail, or
+    /// directly behind a large tail.
+    private func roomForRead(
+        _ record: UnsafeMutablePointer<ConnectionRecord>
+    ) -> UnsafeMutableRawBufferPointer {
+        let kept = Int(record.pointee.pendingCount)
+        let missing = record.pointee.largePacketSize - kept
+        let wanted = missing > 0 ? missing + Self.lookahead : Int.max
+        if kept <= Self.smallTailMax {
+            return UnsafeMutableRawBufferPointer(
+                start: readBuffer + kept, count: min(wanted, options.readSize - kept))
+        }
+        makePendingRoom(record, min(wanted, Self.smallTailMax))
+        let end = Int(record.pointee.pendingStart) + kept
+        return UnsafeMutableRawBufferPointer(
+            start: record.pointee.pending.unsafelyUnwrapped + end,
+            count: min(wanted, Int(record.pointee.pendingCapacity) - end))
+    }
+
+    /// Delivers `count` bytes that were read into `roomForRead`.
+    private func deliverRead(_ index: Int32, _ count: Int) {
+        let record = table[index]
+        let kept = Int(record.pointee.pendingCount)
+        state.pointee.gathering.note(index)
+        counters.reads += 1
+        counters.bytesIn += UInt64(count)
+        guard kept <= Self.smallTailMax else {
+            record.pointee.pendingCount += UInt32(count)
+            return deliverPending(index)
+        }
+        deliverFresh(index, start: readBuffer, room: kept, fresh: count)
+        // The peer has returned to small packets.
+        if record.pointee.pendingCount == 0, kept + count < Self.largePacketMin {
+            record.pointee.largePacketSize = 0
+        }
+    }
+
     // MARK: epoll
 
     func handleReadiness(_ id: ConnectionID, read: Bool, write: Bool, ended: Bool) {
@@ -141,38 +235,17 @@ extension EventLoop {
         readSocket(id.index)
     }
 
-    /// Performs one receive. If the socket may hold more, reading continues in a later turn.
+    /// Reads from the socket. If it may hold more, reading continues in a later turn.
     private func readSocket(_ index: Int32) {
         let record = table[index]
         record.pointee.flags.remove(.readable)
-        let kept = Int(record.pointee.pendingCount)
-        let isSmall = kept <= Self.smallTailMax
-        let target: UnsafeMutableRawPointer
-        let room: Int
-        if isSmall {
-            target = readBuffer + kept
-            room = options.readSize - kept
-        } else {
-            makePendingRoom(record, Self.smallTailMax)
-            let end = Int(record.pointee.pendingStart) + kept
-            target = record.pointee.pending.unsafelyUnwrapped + end
-            room = Int(record.pointee.pendingCapacity) - end
+        switch readDirectly(index) {
+        case .ended(let result): return readEnded(index, result)
+        case .emptied: guard record.pointee.flags.contains(.hungUp) else { return }
+        case .mayHaveMore: break
         }
-        let count = System.receive(record.pointee.descriptor, target, room)
-        guard count > 0 else { return readEnded(index, count) }
-        state.pointee.gathering.note(index)
-        counters.reads += 1
-        counters.bytesIn += UInt64(count)
-        if isSmall {
-            deliverFresh(index, start: readBuffer, room: kept, fresh: count)
-        } else {
-            record.pointee.pendingCount += UInt32(count)
-            deliverPending(index)
-        }
-        if count == room || record.pointee.flags.contains(.hungUp) {
-            record.pointee.flags.insert(.readable)
-            enlistReady(record, table.id(of: index))
-        }
+        record.pointee.flags.insert(.readable)
+        enlistReady(record, table.id(of: index))
     }
 
     private func readEnded(_ index: Int32, _ result: Int) {
@@ -189,7 +262,23 @@ extension EventLoop {
         let record = table[index]
         record.pointee.flags.insert(.receiveArmed)
         record.pointee.operations += 1
-        poller.receive(record.pointee.descriptor, table.id(of: index))
+        if record.pointee.largePacketSize > 0, !record.pointee.flags.contains(.closing) {
+            poller.awaitInput(record.pointee.descriptor, table.id(of: index))
+        } else {
+            poller.receive(record.pointee.descriptor, table.id(of: index))
+        }
+    }
+
+    /// Reads a peer of large packets. If input remains in the socket, the next poll request
+    /// completes at once.
+    func completeInputPoll(_ id: ConnectionID) {
+        guard let record = table.find(id) else { return }
+        if record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]),
+            case .ended(let result) = readDirectly(id.index), Int32(-result) != System.again
+        {
+            return endReceive(id, result: Int32(result))
+        }
+        receiveDisarmed(id.index, record)
     }
 
     func completeReceive(_ id: ConnectionID, count: Int, buffer: UInt32, isLast: Bool) {
@@ -326,9 +415,10 @@ extension EventLoop {
     private func keep(_ index: Int32, _ tail: UnsafeRawBufferPointer) {
         let record = table[index]
         guard let start = tail.baseAddress, tail.count > 0 else { return freePending(record) }
-        if tail.count > Int(record.pointee.pendingCapacity) {
+        let size = blockSize(record, holding: tail.count)
+        if size > Int(record.pointee.pendingCapacity) {
             freePending(record)
-            let block = pool.take(atLeast: tail.count)
+            let block = pool.take(atLeast: size)
             record.pointee.pending = block.baseAddress
             record.pointee.pendingCapacity = UInt32(block.count)
         }
@@ -337,6 +427,16 @@ extension EventLoop {
         record.pointee.pendingStart = 0
         record.pointee.pendingCount = UInt32(tail.count)
         checkInputLimit(index)
+    }
+
+    /// Returns the block size for `count` bytes of input. Once a good part of a large packet has
+    /// arrived, the block has space for the rest, so that it need not grow.
+    private func blockSize(
+        _ record: UnsafeMutablePointer<ConnectionRecord>, holding count: Int
+    ) -> Int {
+        guard count >= Self.smallTailMax else { return count }
+        let expected = record.pointee.largePacketSize + Self.lookahead
+        return max(count, min(expected, Self.expectedBlockMax))
     }
 
     /// Closes a connection that buffers too much input. A paused connection is exempt: it keeps
@@ -362,7 +462,8 @@ extension EventLoop {
         if let block = record.pointee.pending, start >= capacity / 2, count + more <= capacity {
             block.copyMemory(from: block + start, byteCount: count)
         } else {
-            let larger = pool.take(atLeast: max(count + more, min(count * 2, 1 << 30)))
+            let size = blockSize(record, holding: count + more)
+            let larger = pool.take(atLeast: max(size, min(count * 2, 1 << 30)))
             let base = larger.baseAddress.unsafelyUnwrapped
             if let block = record.pointee.pending {
                 base.copyMemory(from: block + start, byteCount: count)

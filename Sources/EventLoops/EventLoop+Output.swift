@@ -39,6 +39,11 @@ extension EventLoop {
     /// The largest block that is allocated speculatively.
     private static var blockMax: Int { 64 * 1024 }
 
+    /// io_uring: up to this many connections are flushed with `send` instead of through the ring.
+    /// The completions of sends through the ring would end the next wait at once, and that extra
+    /// turn costs more than a few system calls.
+    private static var directSendsMax: Int { 8 }
+
     /// The number of bytes queued on a connection that the kernel has not accepted yet.
     package func outputCount(_ connection: ConnectionID) -> Int {
         table.find(connection)?.pointee.outputCount ?? 0
@@ -134,6 +139,45 @@ extension EventLoop {
         outputGrew(record, connection, range.count)
     }
 
+    /// Sends the queued output and then `bytes` at once, without copying them. Returns how many of
+    /// `bytes` the kernel took, which is 0 on a TLS connection. The caller must append the rest.
+    package func sendNow(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
+        guard let record = findOpen(connection), record.pointee.stage == .open,
+            record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight]),
+            record.pointee.flags.failure == 0
+        else { return 0 }
+        invariant(!record.pointee.flags.contains(.claimed), "sendNow during a claim")
+        let queued = record.pointee.outputCount
+        let result = sendOnce(record, followedBy: bytes)
+        guard result > 0 else {
+            if result < 0, Int32(-result) != System.again {
+                sendFailed(connection.index, Int32(-result))
+            }
+            return 0
+        }
+        counters.sends += 1
+        counters.bytesOut += UInt64(result)
+        advance(record, min(result, queued))
+        handleOutputDecrease(record, connection.index)
+        return max(result - queued, 0)
+    }
+
+    /// Returns 0 without sending if the queued output has too many parts for one call.
+    private func sendOnce(
+        _ record: UnsafeMutablePointer<ConnectionRecord>, followedBy bytes: UnsafeRawBufferPointer
+    ) -> Int {
+        withUnsafeTemporaryAllocation(of: iovec.self, capacity: Self.partsPerSend) {
+            let parts = $0.baseAddress.unsafelyUnwrapped
+            let count = collect(record, into: parts)
+            guard count < Self.partsPerSend else { return 0 }
+            (parts + count).initialize(
+                to: iovec(
+                    iov_base: UnsafeMutableRawPointer(mutating: bytes.baseAddress),
+                    iov_len: bytes.count))
+            return System.send(record.pointee.descriptor, parts: parts, count: count + 1)
+        }
+    }
+
     private func spare(behind tail: Int32) -> Int32 {
         if tail < 0 { return -1 }
         let segment = segments[pointer: tail].pointee
@@ -222,7 +266,6 @@ extension EventLoop {
     }
 
     func freeRetiredScratch() {
-        if retiredScratch.isEmpty { return }
         for buffer in retiredScratch { buffer.deallocate() }
         retiredScratch.removeAll()
     }
@@ -242,15 +285,16 @@ extension EventLoop {
                 continue
             }
             seal(id.index)
-            switch poller {
-            case .epoll: flushNow(id.index)
-            case .uring(let poller): flushThrough(poller, id.index)
+            if case .uring(let poller) = poller, count > Self.directSendsMax {
+                flushThrough(poller, id.index)
+            } else if !record.pointee.flags.contains(.sendInFlight) {
+                flushNow(id.index)
             }
         }
         dirty.removeFirst(count)
     }
 
-    /// epoll: sends until the socket would block or the turn's budget (`writeMax`) is spent.
+    /// Sends until the socket would block or the turn's budget (`writeMax`) is spent.
     private func flushNow(_ index: Int32) {
         let record = table[index]
         var budget = options.writeMax
@@ -259,7 +303,10 @@ extension EventLoop {
             counters.sends += 1
             if result < 0 {
                 if Int32(-result) == System.again {
-                    record.pointee.flags.insert(.writeBlocked)
+                    switch poller {
+                    case .epoll: record.pointee.flags.insert(.writeBlocked)
+                    case .uring(let poller): flushThrough(poller, index)
+                    }
                     handleOutputDecrease(record, index)
                 } else {
                     sendFailed(index, Int32(-result))

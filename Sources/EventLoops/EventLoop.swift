@@ -92,7 +92,8 @@ package final class EventLoop {
                 connectionsMax: options.connectionsMax,
                 mailbox: Mailbox(fabric: fabric, worker: worker),
                 listeners: own,
-                pauseMax: worker == options.clusterLoop ? .zero : options.gatherMax))
+                pauseMax: worker == options.clusterLoop ? .zero : options.gatherMax,
+                alwaysGathers: options.alwaysGathers))
         poller.watchWake(handle.wakeDescriptor)
         for number in listeners.indices where listeners[number].isOpen { watchListener(number) }
     }
@@ -151,17 +152,18 @@ package final class EventLoop {
         state.pointee.turnDeadline = .distantFuture
         takePendingSignals()
         drainMail()
-        reportDrained()
-        readRemainingDatagrams()
+        // After a sleep the CPU caches are cold, so even a call that finds no work is costly.
+        if !drained.isEmpty { reportDrained() }
+        if !datagramSockets.isEmpty { readRemainingDatagrams() }
         handleEvents()
-        handleReady()
+        if !ready.isEmpty { handleReady() }
         fireTimers()
-        reportClosing()
+        if !closing.isEmpty { reportClosing() }
         handler?.turnEnding()
-        cancelReceives()
+        if !state.pointee.pausing.isEmpty { cancelReceives() }
         pushMail()
-        flushDirty()
-        freeRetiredScratch()
+        if !dirty.isEmpty { flushDirty() }
+        if !retiredScratch.isEmpty { freeRetiredScratch() }
         measureTurn()
     }
 
@@ -186,7 +188,8 @@ package final class EventLoop {
     /// Pauses briefly to batch events (see `Gathering`). The loop is not marked as asleep during
     /// the pause, so other threads do not pay to wake it.
     private func gather() {
-        let pause = state.pointee.gathering.pause(now: now, connections: table.count)
+        let pause = state.pointee.gathering.pause(
+            now: now, connections: table.count, cpuTime: { apus_thread_cpu_clock() })
         guard pause > 0 else { return }
         poller.wait(0)
         if poller.hasEvents || mailbox.hasArrivals { return }
@@ -246,6 +249,7 @@ package final class EventLoop {
             completeAccept(listener, result: result, isLast: isLast)
         case .received(let id, let count, let buffer, let isLast):
             completeReceive(id, count: count, buffer: buffer, isLast: isLast)
+        case .receivable(let id): completeInputPoll(id)
         case .receiveEnded(let id, let result): endReceive(id, result: result)
         case .sent(let id, let result): completeSend(id, result: result)
         case .cancelEnded(let id): completeCancel(id)

@@ -15,6 +15,8 @@ import Base
 /// connections pauses longer: each event is for a different client and finds the CPU caches cold,
 /// and the network latency to such clients far exceeds any pause.
 ///
+/// A pause adds latency, so by default the loop pauses only while `CPUShortage` reports a shortage.
+///
 /// Owned by one loop. The longest pause is `LoopOptions.gatherMax`, or `largeLoopPauseFactor` times
 /// that.
 package struct Gathering {
@@ -35,9 +37,12 @@ package struct Gathering {
     private var reads = 0
     private var since: Instant
     private var pause = 0
+    /// Nil if the loop pauses whatever its CPU use.
+    private var shortage: CPUShortage?
 
-    package init(now: Instant, pauseMax: Duration) {
+    package init(now: Instant, pauseMax: Duration, isUnconditional: Bool) {
         since = now
+        shortage = isUnconditional ? nil : CPUShortage()
         self.pauseMax = Int(clamping: pauseMax.nanoseconds)
     }
 
@@ -54,12 +59,14 @@ package struct Gathering {
     }
 
     /// Returns how many nanoseconds a loop with this many connections should pause, or 0 for no
-    /// pause.
-    package mutating func pause(now: Instant, connections: Int) -> Int {
+    /// pause. `cpuTime` returns the thread's CPU time in nanoseconds. It is called only at event
+    /// rates that allow a pause.
+    package mutating func pause(now: Instant, connections: Int, cpuTime: () -> UInt64) -> Int {
         let passed = Int(clamping: now.nanoseconds(since: since))
         if passed >= Self.window {
             let wanted = reads == 0 ? 0 : 2 * passed / reads
             pause = wanted >= Self.pauseMin && wanted <= pauseMax ? wanted : 0
+            if pause > 0, shortage?.update(now: now, cpuTime: cpuTime) == false { pause = 0 }
             (reads, since) = (0, now)
         }
         return connections < Self.largeLoopConnectionsMin

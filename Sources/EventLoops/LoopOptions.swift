@@ -31,10 +31,12 @@ package struct LoopOptions: Sendable {
     /// it sleeps. `Gathering` extends this for loops with very many connections. Zero disables the
     /// pause.
     package var gatherMax = Duration.microseconds(250)
+    /// Whether a loop pauses to batch events even while it has CPU time to spare.
+    package var alwaysGathers = false
     /// The maximum number of events handled per turn.
     package var eventsPerTurn = 512
-    /// The maximum number of bytes read from one connection per turn. This is the size of the
-    /// loop's read buffer.
+    /// The size of the loop's read buffer. Once this many bytes have been read from a connection,
+    /// the rest waits for the next turn.
     package var readSize = 256 * 1024
     /// The maximum number of bytes written to one connection per turn.
     package var writeMax = 1024 * 1024

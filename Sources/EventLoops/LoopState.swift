@@ -44,10 +44,10 @@ struct LoopState: ~Copyable {
 
     init(
         connectionsMax: Int, mailbox: consuming Mailbox, listeners: [EventLoop.Listener],
-        pauseMax: Duration
+        pauseMax: Duration, alwaysGathers: Bool
     ) {
         now = System.now
-        gathering = Gathering(now: now, pauseMax: pauseMax)
+        gathering = Gathering(now: now, pauseMax: pauseMax, isUnconditional: alwaysGathers)
         acceptTime = now
         wallTime = System.wallTime
         wallClock = SteadyClock(now: now, wallTime: wallTime)

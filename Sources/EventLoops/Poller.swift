@@ -12,6 +12,9 @@ enum PollEvent {
     case accepted(listener: Int, result: Int32, isLast: Bool)
     /// io_uring: bytes were received into a provided buffer, which the loop must return.
     case received(ConnectionID, count: Int, buffer: UInt32, isLast: Bool)
+    /// io_uring: the poll request that stands in for a receive has completed, so the socket can be
+    /// read directly.
+    case receivable(ConnectionID)
     /// io_uring: the multishot receive terminated. `result` is 0 at EOF, otherwise a negated errno.
     case receiveEnded(ConnectionID, result: Int32)
     /// io_uring: `result` is the number of bytes sent or a negated errno.

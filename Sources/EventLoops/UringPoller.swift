@@ -115,6 +115,14 @@ struct UringPoller {
         apus_uring_receive(&state.pointee.uring, descriptor, token)
     }
 
+    /// Reports `receivable` once. The request has the token of a receive, so `cancelReceive`
+    /// cancels it too.
+    func awaitInput(_ descriptor: Int32, _ id: ConnectionID) {
+        makeRoom()
+        let token = Poller.token(.connection, id.rawValue)
+        apus_uring_poll_readable(&state.pointee.uring, descriptor, token)
+    }
+
     func cancelReceive(_ id: ConnectionID) {
         makeRoom()
         apus_uring_cancel(
@@ -199,6 +207,7 @@ struct UringPoller {
             guard completion.result > 0 else {
                 return .receiveEnded(id, result: completion.result)
             }
+            guard completion.flags & UInt32(APUS_URING_BUFFER) != 0 else { return .receivable(id) }
             return .received(
                 id, count: Int(completion.result),
                 buffer: apus_uring_buffer_of(completion.flags), isLast: isLast)

@@ -132,6 +132,14 @@ static inline void apus_uring_poll(struct apus_uring *uring, int descriptor, uin
     entry->user_data = token;
 }
 
+// Completes once, when the socket can be read or has failed.
+static inline void apus_uring_poll_readable(
+    struct apus_uring *uring, int descriptor, uint64_t token) {
+    struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
+    io_uring_prep_poll_add(entry, descriptor, 0x001);
+    entry->user_data = token;
+}
+
 // Completes once, when the socket can be written or has failed.
 static inline void apus_uring_poll_writable(
     struct apus_uring *uring, int descriptor, uint64_t token) {

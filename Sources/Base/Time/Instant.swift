@@ -11,11 +11,11 @@ package struct Instant: Comparable, Hashable, Sendable, CustomStringConvertible 
     @inlinable
     package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
 
-    @usableFromInline
-    package static let zero = Instant(nanoseconds: 0)
+    @inlinable
+    package static var zero: Instant { Instant(nanoseconds: 0) }
     /// Later than any instant that a clock can return. It stands for "never".
-    @usableFromInline
-    package static let distantFuture = Instant(nanoseconds: .max)
+    @inlinable
+    package static var distantFuture: Instant { Instant(nanoseconds: .max) }
 
     @inlinable
     package static func < (left: Instant, right: Instant) -> Bool {
@@ -88,10 +88,10 @@ package struct WallTime: Comparable, Hashable, Sendable {
     @inlinable
     package init(milliseconds: UInt64) { self.milliseconds = milliseconds }
 
-    @usableFromInline
-    package static let zero = WallTime(milliseconds: 0)
-    @usableFromInline
-    package static let distantFuture = WallTime(milliseconds: .max)
+    @inlinable
+    package static var zero: WallTime { WallTime(milliseconds: 0) }
+    @inlinable
+    package static var distantFuture: WallTime { WallTime(milliseconds: .max) }
 
     @inlinable
     package static func < (left: WallTime, right: WallTime) -> Bool {

@@ -6,8 +6,8 @@ package struct TimerID: Hashable, Sendable {
     @inlinable
     package init(rawValue: UInt64) { self.rawValue = rawValue }
     /// An id that matches no timer. Cancelling it does nothing.
-    @usableFromInline
-    package static let none = TimerID(rawValue: 0)
+    @inlinable
+    package static var none: TimerID { TimerID(rawValue: 0) }
 }
 
 /// An expired timer, with the token and kind that it was scheduled with.
@@ -141,6 +141,8 @@ package struct TimerWheel: ~Copyable {
     @usableFromInline
     package mutating func advance(to now: Instant) {
         let target = now.nanoseconds >> Self.tickShift
+        // Every occupied slot starts after the current tick.
+        guard target > current else { return }
         while let (level, position, start) = earliestSlot(), start <= target {
             current = max(current, start)
             let slot = level * 64 + position
@@ -153,7 +155,7 @@ package struct TimerWheel: ~Copyable {
                 index = next
             }
         }
-        current = max(current, target)
+        current = target
     }
 
     /// Removes and returns the next due timer, or nil.

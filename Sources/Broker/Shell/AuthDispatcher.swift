@@ -11,8 +11,9 @@ import Policy
 final class AuthDispatcher: Sendable {
     private let authenticator: any Authenticator
     private let authoriser: (any Authoriser)?
-    /// Cached because it is checked in every turn.
-    private let hasAuthoriser: Bool
+    /// `authoriser`, if it is the built-in one. Its epoch is read in every turn, and a call through
+    /// the protocol would copy the existential each time.
+    private let builtIn: AccessControl?
     let results: CompletionQueue<AuthenticationResult>
     let verdicts: CompletionQueue<AccessVerdict>
 
@@ -20,7 +21,7 @@ final class AuthDispatcher: Sendable {
     init(authenticator: any Authenticator, authoriser: (any Authoriser)?, workers: Int) {
         self.authenticator = authenticator
         self.authoriser = authoriser
-        hasAuthoriser = authoriser != nil
+        builtIn = authoriser as? AccessControl
         results = CompletionQueue(loops: workers)
         verdicts = CompletionQueue(loops: workers)
     }
@@ -64,5 +65,5 @@ final class AuthDispatcher: Sendable {
         }
     }
 
-    var authoriserEpoch: UInt64 { hasAuthoriser ? authoriser?.epoch ?? 0 : 0 }
+    var authoriserEpoch: UInt64 { builtIn?.epoch ?? authoriser?.epoch ?? 0 }
 }

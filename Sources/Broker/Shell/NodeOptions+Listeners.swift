@@ -26,7 +26,8 @@ extension NodeOptions {
         zone = configuration.cluster.zone
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
-        if !configuration.gathersEvents { loops.gatherMax = .zero }
+        if configuration.gathersEvents == false { loops.gatherMax = .zero }
+        loops.alwaysGathers = configuration.gathersEvents == true
         // Each listener has its own limit.
         loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime

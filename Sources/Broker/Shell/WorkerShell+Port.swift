@@ -48,6 +48,10 @@ extension WorkerShell {
         loop.appendShared(id(connection), block, part)
     }
 
+    func sendNow(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int {
+        withLoop { $0.sendNow(id(connection), bytes) }
+    }
+
     func outputCount(_ connection: ConnectionKey) -> Int {
         withLoop { $0.outputCount(id(connection)) }
     }

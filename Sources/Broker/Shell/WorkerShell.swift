@@ -2,6 +2,7 @@ import Base
 import Cluster
 import EventLoops
 import KV
+import MQTT
 import Policy
 import WebSocket
 
@@ -256,8 +257,19 @@ final class WorkerShell: LoopHandler, WorkerPort {
         // The process may have been stalled since the turn began.
         if links != nil { worker.recordRead(at: EventLoop.clock) }
         let stage = stage(of: slot)
-        if stage < 0 { return worker.receive(slot, bytes) }
-        return receiveFrames(connection, slot, stages[pointer: stage], bytes)
+        if stage >= 0 { return receiveFrames(connection, slot, stages[pointer: stage], bytes) }
+        let consumed = worker.receive(slot, bytes)
+        if consumed < bytes.count { expectPacket(connection, in: bytes, at: consumed) }
+        return consumed
+    }
+
+    /// Tells the loop the size of an incomplete packet, so that it can read the rest in one piece.
+    private func expectPacket(
+        _ connection: ConnectionID, in bytes: UnsafeMutableRawBufferPointer, at offset: Int
+    ) {
+        let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
+        let frame = FixedHeader.decode(span, offset: offset, maximumPacketSize: .max)
+        if case .needMore(let size) = frame { withLoop { $0.expectPacket(connection, size: size) } }
     }
 
     func closed(_ connection: ConnectionID, reason: CloseReason) {

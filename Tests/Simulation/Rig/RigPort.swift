@@ -155,6 +155,12 @@ package final class RigPort: WorkerPort {
         append(connection, UnsafeRawBufferPointer(rebasing: block.bytes[part]))
     }
 
+    /// Takes half of the bytes, as a socket with little space does.
+    package func sendNow(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int {
+        append(connection, UnsafeRawBufferPointer(rebasing: bytes[..<(bytes.count / 2)]))
+        return bytes.count / 2
+    }
+
     private func append(_ key: ConnectionKey, _ bytes: UnsafeRawBufferPointer) {
         if let connection = self[key], !connection.isClosing { connection.output += bytes }
     }

@@ -202,7 +202,6 @@ extension Worker {
         let alias = outboundAlias(message, session)
         let topic = alias.isKnown ? Self.emptyTopic : message.topic
         let byReference = message.payload.count >= WorkerLimits.sharedPayloadMin
-        let record = byReference ? message.record() : nil
         return options.subscriptionIDs.withAll { identifiers in
             var encoding = publishEncoding(
                 message, options, expiry, version, alias: alias, subscriptionIDs: identifiers)
@@ -217,25 +216,37 @@ extension Worker {
                 dropOversize(message, session)
                 return false
             }
-            let inPlace = record == nil ? encoding.totalSize : encoding.headerSize
+            let inPlace = byReference ? encoding.headerSize : encoding.totalSize
             let destination = output.reserve(inPlace, session)
             encoding.writeHeader(
                 to: destination, topic: topic, forwarded: message.forwarded,
                 subscriptionIDs: identifiers)
-            if record == nil, let payload = message.payload.baseAddress {
+            if !byReference, let payload = message.payload.baseAddress {
                 (destination + encoding.headerSize).copyMemory(
                     from: payload, byteCount: message.payload.count)
             }
             output.wrote(inPlace, session)
-            if let record {
-                output.settle(session, shared: message.payload)
-                port.appendShared(
-                    session.pointee.connection, record,
-                    record.count - message.payload.count..<record.count)
-            }
+            if byReference { writeLargePayload(&message, session) }
             recordOutput(session, encoding.totalSize)
             return true
         }
+    }
+
+    /// Completes a packet whose header has been written. Whatever the socket does not take at once
+    /// is sent from the message's record, which all receivers share.
+    private func writeLargePayload(
+        _ message: inout Message, _ session: UnsafeMutablePointer<Session>
+    ) {
+        let payload = message.payload
+        let connection = session.pointee.connection
+        output.settle(session, shared: payload)
+        var unsent = payload.count
+        if unsent >= WorkerLimits.directPayloadMin, !isFanOut, !message.hasRecord {
+            unsent -= port.sendNow(connection, payload)
+        }
+        guard unsent > 0 else { return }
+        let record = message.record()
+        port.appendShared(connection, record, record.count - unsent..<record.count)
     }
 
     /// The two length bytes of an empty topic, used when an alias identifies the topic.

@@ -88,6 +88,9 @@ struct Message: ~Copyable {
             in: UnsafeMutableRawBufferPointer(start: destination, count: encoding.size))
     }
 
+    /// Whether `record()` returns without copying the message.
+    var hasRecord: Bool { encoded != nil }
+
     /// The size of the message's record in bytes.
     var recordSize: Int { encoding.size }
 

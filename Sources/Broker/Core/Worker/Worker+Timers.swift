@@ -31,7 +31,8 @@ extension Worker {
     func fireTimers() {
         // The worker was stalled, so packets that clients sent meanwhile are still unread in their
         // sockets.
-        if now - timers.nextDeadline >= WorkerLimits.stallThreshold {
+        let deadline = timers.nextDeadline
+        if deadline < now, now - deadline >= WorkerLimits.stallThreshold {
             timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
         }
         timers.advance(to: now)

@@ -216,23 +216,24 @@ package final class Worker<Port: WorkerPort> {
             remoteRanges.forgetLocal(in: client.map)
         }
         drainSome()
-        let isFanningOut = advanceFanOuts()
+        // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
+        let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
         resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
         drainCompletions()
-        failRefusedInserts()
+        if !refusedInserts.isEmpty { failRefusedInserts() }
         reviewInputGates()
-        let isReplaying = advanceLocalReplays()
+        let isReplaying = replays.hasLocalPages && advanceLocalReplays()
         flushAcknowledgements()
-        flushGroupAcknowledgements()
+        if !groupAcknowledging.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
-        reportOverflows()
-        endSlowConsumers()
-        advanceFreedOutboxes()
-        sendDueAcknowledgements()
+        if events.hasOverflows { reportOverflows() }
+        if !slowConsumers.isEmpty { endSlowConsumers() }
+        if !groupOrder.freedOutboxes.isEmpty { advanceFreedOutboxes() }
+        if !backpressure.due.isEmpty { sendDueAcknowledgements() }
         routing.confirmPatches(sendBuffer)
         queryNewTopics()
         client.flush(sendBuffer, now: now)

@@ -35,6 +35,9 @@ package enum WorkerLimits {
     package static let outputHeldMax = 8 << 20
     /// Payloads of at least this size are sent by reference, so that receivers share one copy.
     package static let sharedPayloadMin = 8 << 10
+    /// A payload of at least this size for a single receiver is sent straight from the input
+    /// buffer. The system call costs less than the copy that waiting for the turn's end would need.
+    package static let directPayloadMin = 32 << 10
     /// The maximum total bytes of publishes that wait for route queries.
     package static let parkedBytesMax = 64 << 20
     /// How long a publish waits for this node to regain its route lease.

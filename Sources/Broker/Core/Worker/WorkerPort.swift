@@ -22,12 +22,15 @@ package protocol WorkerPort: AnyObject {
         _ connection: ConnectionKey, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer
     /// Commits the first `count` claimed bytes, beginning at `start`, as output. The final
-    /// `sharedCount` bytes of the last packet follow through `appendShared`.
+    /// `sharedCount` bytes of the last packet follow through `sendNow` or `appendShared`.
     func commitOutput(
         _ connection: ConnectionKey, _ start: UnsafeMutableRawPointer, _ count: Int,
         sharedCount: Int)
     /// Sends part of a shared block by reference. The port retains the block.
     func appendShared(_ connection: ConnectionKey, _ block: SharedBlock, _ part: Range<Int>)
+    /// Sends the committed output and then `bytes` at once, if the connection allows it. Returns
+    /// how many of `bytes` were sent. The rest must follow through `appendShared`.
+    func sendNow(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int
     /// The number of output bytes that the peer has not yet accepted.
     func outputCount(_ connection: ConnectionKey) -> Int
     /// Closes now, or once everything appended has been sent.

@@ -60,7 +60,8 @@ package struct Configuration: Equatable, Sendable {
     /// The number of event loops. 0 means one per processor available to the process.
     package var loops = 0
     package var pinsLoops = true
-    package var gathersEvents = true
+    /// Nil stands for `auto`.
+    package var gathersEvents: Bool?
     package var poller = Poller.auto
     package var fsync = Fsync()
     package var syncInterval = Duration.zero

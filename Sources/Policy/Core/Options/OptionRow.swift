@@ -52,6 +52,22 @@ extension OptionRow {
         }
     }
 
+    /// Nil stands for `auto`.
+    static func flagOrAuto(
+        _ name: String, _ path: WritableKeyPath<Root, Bool?> & Sendable, _ change: OptionChange,
+        _ reason: String
+    ) -> OptionRow {
+        scalar(
+            name, "auto, true or false", change, reason,
+            read: { $0[keyPath: path].map { $0 ? "true" : "false" } ?? "auto" }
+        ) { root, text in
+            let value = Units.flag(text)
+            guard value != nil || text == "auto" else { return false }
+            root[keyPath: path] = value
+            return true
+        }
+    }
+
     /// `zero` is the word that stands for 0.
     static func integer(
         _ name: String, _ path: WritableKeyPath<Root, Int> & Sendable, _ range: ClosedRange<Int>,

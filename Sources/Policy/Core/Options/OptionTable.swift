@@ -25,10 +25,11 @@ package enum OptionTable {
             "Pin each loop to a CPU if there are as many loops as CPUs. Disable this if other "
                 + "programs share the CPUs."
         ),
-        .flag(
+        .flagOrAuto(
             "gatherEvents", \.gathersEvents, .restart,
             "Let busy loops batch I/O events for up to 250 us (750 us with 1,000 clients), which "
-                + "saves CPU."),
+                + "saves CPU and adds latency. With `auto`, only a loop that uses 80 % of a CPU "
+                + "does so."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),
