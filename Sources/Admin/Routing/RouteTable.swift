@@ -25,6 +25,7 @@ package enum RouteTable {
         RuleEndpoint.routes,
         BanEndpoint.routes,
         KeyEndpoint.routes,
+        BackupEndpoint.routes,
         ClusterEndpoint.routes,
         RangeEndpoint.routes,
         PresplitEndpoint.routes,

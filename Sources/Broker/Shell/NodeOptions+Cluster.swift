@@ -127,7 +127,7 @@ extension NodeOptions {
         return true
     }
 
-    private static var newClusterID: ClusterID {
+    static var newClusterID: ClusterID {
         ClusterID(high: SecureRandom.uint64() | 1, low: SecureRandom.uint64())
     }
 

@@ -536,6 +536,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     private func measureDisk(_ store: NodeStore) {
         store.limitLog()
+        store.exports.closeIdle()
         guard let space = try? store.directory.space() else { return }
         let free = space.available
         options.load.recordDiskSpace(space)

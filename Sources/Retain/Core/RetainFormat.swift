@@ -228,7 +228,7 @@ package enum RetainKeys {
         writer.append(keyString: topic)
     }
 
-    static func decode(_ key: RawSpan) -> (tenant: [UInt8], topic: [UInt8])? {
+    package static func decode(_ key: RawSpan) -> (tenant: [UInt8], topic: [UInt8])? {
         var reader = ByteReader(key)
         do throws(ByteShortage) {
             _ = try reader.readUInt16(key)

@@ -23,17 +23,30 @@ struct APIClient {
     func send(
         _ method: HTTPMethod, _ path: String, body: JSONValue? = nil, headers: HTTPHeaders = [:]
     ) throws(CtlError) -> JSONValue {
+        let response = try request(method, path, body, headers)
+        let document =
+            response.body.isEmpty ? JSONValue.null : try? JSONReader.decode(response.body)
+        if let document, (200..<300).contains(response.status) { return document }
+        throw failure(response.status, document)
+    }
+
+    /// Returns the body of the response to a GET request, which need not be JSON.
+    func download(_ path: String) throws(CtlError) -> [UInt8] {
+        let response = try request(.GET, path, nil, [:])
+        if response.status == 200 { return response.body }
+        throw failure(response.status, try? JSONReader.decode(response.body))
+    }
+
+    private func request(
+        _ method: HTTPMethod, _ path: String, _ body: JSONValue?, _ headers: HTTPHeaders
+    ) throws(CtlError) -> ResponseReader.Response {
         let bytes = body?.encoded ?? []
         var head = HTTPRequestHead(version: .http1_1, method: method, uri: "/api/v1/" + path)
         head.headers = ["Host": address.authority, "Content-Length": "\(bytes.count)"]
         head.headers.add(contentsOf: headers)
         if body != nil { head.headers.add(name: "Content-Type", value: "application/json") }
         if let key { head.headers.add(name: "Authorization", value: "Bearer \(key)") }
-        let response = try exchange(head, bytes)
-        let document =
-            response.body.isEmpty ? JSONValue.null : try? JSONReader.decode(response.body)
-        if let document, (200..<300).contains(response.status) { return document }
-        throw failure(response.status, document)
+        return try exchange(head, bytes)
     }
 
     private func failure(_ status: UInt, _ problem: JSONValue?) -> CtlError {

@@ -20,6 +20,7 @@ struct CtlCommand: ParsableCommand {
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,
+            CtlBackupCommand.self,
         ])
 }
 

@@ -77,6 +77,7 @@ final class AdminHandler<Port: WorkerPort> {
             }
         case .data(let request): carryOut(request, ticket)
         case .diagnostic(let request): carryOut(request, ticket)
+        case .backup(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
                 .owner(name.inboxName), name,

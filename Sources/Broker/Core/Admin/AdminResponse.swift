@@ -24,6 +24,7 @@ package enum AdminResponse: Equatable, Sendable {
     case configurationChanged(StoredOutcome)
     case data(DataResponse)
     case diagnostic(DiagnosticResponse)
+    case backup(BackupResponse)
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
     case nodes([AdminNode])
@@ -194,6 +195,7 @@ extension AdminResponse {
     private enum Kind: UInt8 {
         case data = 64
         case diagnostic = 80
+        case backup = 88
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
@@ -211,6 +213,7 @@ extension AdminResponse {
         case .session: .session
         case .data: .data
         case .diagnostic: .diagnostic
+        case .backup: .backup
         case .connection: .connection
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
@@ -243,6 +246,7 @@ extension AdminResponse {
             writer.append(bytes32: page.cursor)
         case .data(let response): response.encode(into: &writer)
         case .diagnostic(let response): response.encode(into: &writer)
+        case .backup(let response): response.encode(into: &writer)
         case .session(let session): session.encode(into: &writer)
         case .connection(let connection): connection.encode(into: &writer)
         case .subscriptionPage(let subscriptions, let hasMore):
@@ -303,6 +307,7 @@ extension AdminResponse {
                 AdminSessionPage(sessions: sessions, cursor: try reader.bytes32(bytes)))
         case .data: return .data(try DataResponse(bytes, &reader))
         case .diagnostic: return .diagnostic(try DiagnosticResponse(bytes, &reader))
+        case .backup: return .backup(try BackupResponse(bytes, &reader))
         case .session: return .session(try AdminSession(bytes, &reader))
         case .connection: return .connection(try AdminConnection(bytes, &reader))
         case .subscriptionPage:

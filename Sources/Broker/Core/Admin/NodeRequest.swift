@@ -48,6 +48,7 @@ package enum NodeRequest: Equatable, Sendable {
     /// Queues, shared groups, bulk changes and publishes with an idempotency key.
     case data(DataRequest)
     case diagnostic(DiagnosticRequest)
+    case backup(BackupRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -156,6 +157,7 @@ extension NodeRequest {
     private enum Kind: UInt8 {
         case data = 64
         case diagnostic = 80
+        case backup = 88
         case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
@@ -180,6 +182,7 @@ extension NodeRequest {
         case .disconnect: .disconnect
         case .data: .data
         case .diagnostic: .diagnostic
+        case .backup: .backup
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -235,6 +238,7 @@ extension NodeRequest {
             writer.append(lengthPrefixed16: topic)
         case .data(let request): request.encode(into: &writer)
         case .diagnostic(let request): request.encode(into: &writer)
+        case .backup(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
         case .subscriptions(let name, let skip):
@@ -315,6 +319,7 @@ extension NodeRequest {
         case .connectedSessions: .connectedSessions(try AdminList(bytes, &reader))
         case .data: .data(try DataRequest(bytes, &reader))
         case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
+        case .backup: .backup(try BackupRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))
         case .subscriptions:

@@ -66,6 +66,9 @@ package protocol WorkerPort: AnyObject {
     func listenerName(_ listener: UInt16) -> String
     /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
+    /// Starts the part of a backup request that reads the state store, or returns why it cannot.
+    /// The result arrives as the admin request `completed`, with the same ticket.
+    func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal?
     /// Adds the loop's own counters to a worker's metrics snapshot.
     func fill(_ snapshot: inout MetricsSnapshot)
     /// Authenticates a client. Returns the result, or returns nil and calls the worker's

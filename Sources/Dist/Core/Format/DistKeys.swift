@@ -101,6 +101,18 @@ package enum DistKeys {
         }
     }
 
+    /// Returns the stored key-value pair of a route.
+    package static func row(of route: Route) -> (key: [UInt8], value: [UInt8]) {
+        route.withItem(.add) { item in
+            var key = ByteWriter(capacity: 64)
+            append(tenant: item.tenant, filter: item.filter, into: &key)
+            appendReceiver(item, into: &key)
+            var value = ByteWriter(capacity: 16)
+            appendValue(item, into: &value)
+            return (key.array, value.array)
+        }
+    }
+
     /// Decodes the route in a stored key-value pair. Returns nil if the pair is not a route.
     package static func decode(key: RawSpan, value: RawSpan) -> Route? {
         var reader = ByteReader(key)

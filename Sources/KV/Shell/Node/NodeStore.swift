@@ -50,6 +50,8 @@ package final class NodeStore: RangeSource, Sendable {
     private let checkpoints: StateReader
     /// The thread that reads and writes snapshots transferred between nodes.
     let snapshots: SnapshotThread
+    /// The thread that reads the state for backups.
+    package let exports: ExportThread
     private let options: NodeStoreOptions
     /// The loops that have ranges: all but the cluster loop.
     private let workerCount: Int
@@ -88,6 +90,7 @@ package final class NodeStore: RangeSource, Sendable {
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
         checkpoints = StateReader(state, threadCount: 1, queueLimit: 4 * loops)
         snapshots = SnapshotThread(state)
+        exports = ExportThread(state, now: options.now)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
@@ -270,6 +273,7 @@ package final class NodeStore: RangeSource, Sendable {
     package func stop() {
         log.stop()
         snapshots.stop()
+        exports.stop()
         checkpoints.stop()
         reader.stop()
     }

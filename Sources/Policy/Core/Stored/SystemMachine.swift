@@ -35,6 +35,14 @@ package final class SystemMachine: RangeMachine {
         self.publish = publish
     }
 
+    /// The keys of the replicated configuration, without those of the node registry.
+    package static let configurationKeys = KeyBounds(prefix: [configurationTag])
+
+    /// Whether a key of the configuration belongs to a record, and not to the revisions.
+    package static func isConfigurationRecord(_ key: [UInt8]) -> Bool {
+        key != [configurationTag, 0]
+    }
+
     /// Encodes the command that applies a batch. Its result is a `StoredOutcome`.
     package static func encode(_ batch: [StoredChange], into writer: inout ByteWriter) {
         writer.append(configurationTag)

@@ -1,0 +1,35 @@
+import ArgumentParser
+import Broker
+import EventLoops
+import Foundation
+import KV
+
+/// `apus restore`: makes the data directory of a new single node from a backup.
+struct RestoreCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore", abstract: "Make a new single node from a backup.",
+        discussion: """
+            Run it as the user that will run the node. The node begins a new cluster, which \
+            nodes with empty directories can join.
+            """)
+
+    @Argument(help: "The backup.") var directory: String
+    @Option(help: "The data directory to create. It must be new or empty.") var data: String
+
+    func run() throws {
+        do {
+            let target = try RestoreTarget(data)
+            let backup = try Backup(verifying: directory)
+            try backup.restore(
+                to: target, rangeCounts: RangeCounts(loops: LoopGroup.defaultWorkerCount),
+                process: getpid(), now: { Clocks.boot })
+            let headline =
+                "Restored to \(data.printable). Start one node with this directory, without "
+                + "cluster.nodes and cluster.join."
+            print(backup.report(headline).text)
+        } catch {
+            Terminal.printError("error: " + "\(error)".printable)
+            throw ExitCode.failure
+        }
+    }
+}
