@@ -81,6 +81,8 @@ CALLS = {
     "showBalancer": Call("viewer", "cluster", 200),
     "pauseBalancer": Call("operator", "cluster", 204),
     "resumeBalancer": Call("operator", "cluster", 204),
+    "showClusterVersion": Call("viewer", "cluster", 200),
+    "finalizeUpgrade": Call("admin", "cluster", 200),
     "listReplicaCounts": Call("viewer", "cluster", 200),
     "setVoters": Call("admin", "cluster", 202, {"voters": 1}),
 }

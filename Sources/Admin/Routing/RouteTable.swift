@@ -31,6 +31,7 @@ package enum RouteTable {
         PresplitEndpoint.routes,
         BalancerEndpoint.routes,
         ReplicaEndpoint.routes,
+        VersionEndpoint.routes,
         RecoveryEndpoint.routes,
     ]
 

@@ -104,6 +104,8 @@ package struct NodeOptions: Sendable {
     package var zone = ""
     /// The name by which operators know this node.
     package var name = ""
+    /// The cluster versions that this node registers. If nil, the cluster has no active version.
+    package var versions: VersionRange?
     /// Fault injection in the range hosts, for tests. The rate is in percent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// The number of trie nodes that a range visits for one page of a topic's routes.
@@ -343,6 +345,7 @@ extension NodeOptions {
         options.copiesMax = copiesMax
         options.zone = zone
         options.name = name
+        options.versions = versions
         options.peerDirectory = peerDirectory
         return Worker(
             port: port,
@@ -373,6 +376,9 @@ extension NodeOptions {
             consensus: storePort == nil && initialMembers.count < 2
                 ? nil : WorkerAddress(node: node, worker: .consensus),
             storePort: storePort)
+        sendBuffer.versions = VersionState(supporting: versions ?? .supported)
+        // A node without disk or peers has no earlier release to stay compatible with.
+        if !host.isReplicated { sendBuffer.versions.activate(sendBuffer.versions.supported.newest) }
         host.epoch = epoch
         host.isClustered = isClustered
         if storePort != nil, epoch.rawValue > 1 {

@@ -103,6 +103,7 @@ extension NodeOptions {
             return true
         }
         plan.node = directory.identity.node
+        plan.options.versions.raiseOldest(to: directory.format)
         initialMembers = [plan.node: address]
         let seeds = configuration.join.filter { $0 != .address(address) }
         defer { cluster = plan }

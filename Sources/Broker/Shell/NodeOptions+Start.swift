@@ -43,6 +43,7 @@ extension NodeOptions {
     ) throws(ClusterError) {
         let configuration = location.configuration
         listedAs = location.listedAs
+        versions = .supported
         cluster = try Self.links(configuration)
         gossip = try Self.gossip(configuration)
         itself = PeerDirectory.Node(

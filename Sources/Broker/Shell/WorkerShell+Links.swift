@@ -33,8 +33,10 @@ extension WorkerShell: LinkOwner {
         case .isHandshakeDone(let node, let address): worker.nodeAddressLearned(node, from: address)
         case .turnedAway(let hello, let verdict):
             // A joining node is always rejected at first, which is not an error.
-            if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
-                let peer = hello?.address?.description ?? "an unknown peer"
+            let peer = hello?.address?.description ?? "an unknown peer"
+            if verdict == .version, let hello, let own = links?.versions {
+                options.notice("link from \(peer) refused: \(own.conflict(with: hello.versions))")
+            } else if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
@@ -61,6 +63,9 @@ extension WorkerShell: LinkOwner {
     // MARK: Cluster membership
 
     func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {
+        if loop.worker == WorkerIndex(0), let active = nodeRegistry.activeVersion {
+            options.store?.raiseFormat(to: active)
+        }
         guard let links else { return }
         nodeRegistryLinks.follow(nodeRegistry, links, besides: options.node)
         // A registry from before this node's current epoch may list epochs that have since been

@@ -17,7 +17,7 @@ import Base
 package protocol RangeMachine: AnyObject {
     /// Applies one committed command and writes its result to `output.result`. The result must
     /// depend only on replicated state and the arguments, because a retry is answered from the
-    /// lane's ring of results. The command was encoded by this release or an adjacent one. A
+    /// lane's ring of results. The command belongs to `position.version` or an earlier version. A
     /// command that cannot be parsed must produce an error result, never a trap.
     func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput)
 
@@ -166,6 +166,9 @@ package struct ApplyPosition: Sendable {
     package var ordinal: UInt32 = 0
     /// The range time: the largest leader timestamp in the log so far. Never decreases.
     package var time: WallTime
+    /// The range's cluster version. A machine must behave as every release does in this version,
+    /// and treat a command of a later one as malformed.
+    package var version: ClusterVersion
     /// The term of the leader that proposed the command. Owner epochs start above `term << 32`.
     package var term: UInt64
     /// Whether this replica is the leader. Only the leader may send messages.
@@ -173,7 +176,11 @@ package struct ApplyPosition: Sendable {
     /// The epoch of the node that proposed the command.
     package var epoch = LivenessEpoch(1)
 
-    package init(index: UInt64, time: WallTime, term: UInt64, isLeader: Bool) {
+    package init(
+        index: UInt64, time: WallTime, version: ClusterVersion = VersionRange.supported.newest,
+        term: UInt64, isLeader: Bool
+    ) {
+        self.version = version
         self.index = index
         self.time = time
         self.term = term

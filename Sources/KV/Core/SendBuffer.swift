@@ -232,6 +232,9 @@ package final class SendBuffer {
     /// (`MessageKind.isLocal`) are accepted then.
     var isMuted = false
 
+    /// Determines which fields and commands an encoder may use.
+    package var versions = VersionState()
+
     package init() {}
 
     /// Returns the block for a destination. Its memory is reused across turns unless it has grown

@@ -4,7 +4,8 @@ import Base
 ///
 /// ```
 ///   lock       the ID of the process that holds the directory
-///   format     "apus data 2": determines which releases may open it
+///   format     "apus data 2": the active cluster version, which determines
+///              which releases may open it
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
 ///   log/       the entry log        state/      applied state
@@ -26,13 +27,17 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    package static let formatVersion = 2
+    /// The newest format that this release opens.
+    package static let formatVersion = Int(VersionRange.supported.newest.rawValue)
 
     package let path: String
     package var logPath: String { path + "/log" }
     package var statePath: String { path + "/state" }
     package var identity: Identity { shared.withLock { $0 } }
     private let shared: Guarded<Identity>
+    /// The cluster version in the format file.
+    package var format: ClusterVersion { sharedFormat.withLock { $0 } }
+    private let sharedFormat: Guarded<ClusterVersion>
     private let lock: OpenFile
 
     /// Opens the directory, or creates it for a node with the ID `newNode`. The epoch in `identity`
@@ -57,19 +62,28 @@ package final class DataDirectory: Sendable {
         identity.epoch.rawValue += 1
         try Self.write(identity, path)
         shared = Guarded(identity)
+        sharedFormat = Guarded(ClusterVersion(rawValue: UInt8(clamping: format ?? 0)))
+        // Write the format before any data, because data without a format file is not accepted as a
+        // new directory. It rises no further than necessary, so that the node can be rolled back.
+        try raiseFormat(to: VersionRange.supported.oldest)
         do throws(FileError) {
-            // Write the format before any data, because data without a format file is not accepted
-            // as a new directory. An older format is upgraded before anything is written that its
-            // release cannot read.
-            if format != Self.formatVersion {
-                let text = "apus data \(Self.formatVersion)\n"
-                try FileBytes.replace(path + "/format", with: Array(text.utf8))
-            }
             try Directory.create(path + "/log")
             try Directory.create(path + "/state")
         } catch {
             throw StoreError(error)
         }
+    }
+
+    /// Makes releases refuse the directory unless they know `version`. Call it from one thread at a
+    /// time.
+    package func raiseFormat(to version: ClusterVersion) throws(StoreError) {
+        guard version > format else { return }
+        do throws(FileError) {
+            try FileBytes.replace(path + "/format", with: Array("apus data \(version)\n".utf8))
+        } catch {
+            throw StoreError(error)
+        }
+        sharedFormat.withLock { $0 = version }
     }
 
     /// Sets the cluster that the data belongs to. This is permanent once there is data. Throws if
@@ -205,7 +219,8 @@ package final class DataDirectory: Sendable {
         guard version <= formatVersion else {
             throw StoreError(
                 .newerFormat, path,
-                "has format \(version) of a later release; this one reads up to \(formatVersion)")
+                "has format \(version) of a later release; this one reads up to \(formatVersion). "
+                    + "A finalized upgrade cannot be rolled back: start the later release")
         }
         return version
     }

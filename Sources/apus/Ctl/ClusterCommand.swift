@@ -6,7 +6,10 @@ import Policy
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster", abstract: "Show, configure, bootstrap or recover the cluster.",
-        subcommands: [Status.self, Ranges.self, Replicas.self, Init.self, Recover.self])
+        subcommands: [
+            Status.self, Ranges.self, Replicas.self, Version.self, Finalize.self, Init.self,
+            Recover.self,
+        ])
 
     /// `apus ctl cluster status`.
     struct Status: CtlSubcommand {

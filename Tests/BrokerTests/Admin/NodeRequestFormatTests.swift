@@ -76,7 +76,7 @@ struct NodeRequestFormatTests {
             .changeRange(range, .split(near: [0x80, 0], boundaryVersion: 3)),
             .changeRange(range, .split(near: nil, boundaryVersion: nil)),
             .changeRange(range, .transfer(to: NodeID(9))), .balancer, .pauseBalancer(true),
-            .replicaCounts, .setVoters(.retain, 5),
+            .replicaCounts, .setVoters(.retain, 5), .versions, .finalize(.rollingUpgrades),
             .changeConfiguration([.delete(.user("ann", in: .standard), if: .revision(4))]),
         ]
     }

@@ -24,6 +24,8 @@ package struct RigOptions: Sendable {
     package var copiesMax = NodeRegistry.defaultCopies
     /// The zones, which the nodes take in turn. Empty if the nodes name none.
     package var zones: [String] = []
+    /// The cluster versions of each node's first release. Empty if the nodes register none.
+    package var versions: [VersionRange] = []
     /// The percentage of proposals, queries and responses that the range hosts drop, reject or
     /// delay.
     package var hostFaultPercent = 0
@@ -83,6 +85,8 @@ package final class Rig {
     /// The rig's state of a node, apart from its loops.
     private struct NodeState {
         var restarts = 0
+        /// The versions of the release that `install` has put on the node.
+        var versions: VersionRange?
         /// Neither dead nor paused.
         var isRunning = true
         var isServing = false
@@ -235,6 +239,8 @@ package final class Rig {
         settings.node = disk.node
         settings.epoch = disk.epoch
         if !options.zones.isEmpty { settings.zone = options.zones[node % options.zones.count] }
+        settings.versions =
+            nodes[node].versions ?? (options.versions.isEmpty ? nil : options.versions[node])
         // Use a new seed, so that a message for a connection of an earlier epoch matches no
         // connection of this one.
         settings.seed = random.next()
@@ -340,6 +346,9 @@ package final class Rig {
         dead.remove(node)
         isMoving = true
     }
+
+    /// Installs another release on a node. It takes effect at the node's next start.
+    package func install(_ versions: VersionRange, on node: Int) { nodes[node].versions = versions }
 
     /// Restarts the nodes that the cluster has fenced, as their real processes would. Returns those
     /// nodes.

@@ -78,6 +78,7 @@ extension AdminHandler {
         case .alive: .refused(.nodeAlive)
         case .dead: .refused(.nodeDead)
         case .last: .refused(.nodeLast)
+        case .outdated: .refused(.nodeNeeded)
         case .full, .malformed: .refused(.malformed)
         case nil: .refused(status == .unavailable ? .unavailable : .unknown)
         }

@@ -103,6 +103,8 @@ final class AdminHandler<Port: WorkerPort> {
         case .changeRange(let range, let change): changeRange(range, change, ticket)
         case .balancer: respond(ticket, .balancer(balancerStatus))
         case .pauseBalancer(let isPaused): pauseBalancer(isPaused, ticket)
+        case .versions: respond(ticket, .versions(versions))
+        case .finalize(let version): finalize(version, ticket)
         case .replicaCounts: respond(ticket, .replicaCounts(replicaCounts))
         case .setVoters(let store, let count): setVoters(of: store, to: count, ticket)
         }

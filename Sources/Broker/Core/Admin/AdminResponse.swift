@@ -32,6 +32,7 @@ package enum AdminResponse: Equatable, Sendable {
     case recovery(RecoveryResponse)
     case rangeChange(RangeChangeOutcome)
     case balancer(AdminBalancerStatus)
+    case versions(AdminVersions)
     case replicaCounts(AdminReplicaCounts)
 }
 
@@ -196,6 +197,7 @@ extension AdminResponse {
         case data = 64
         case diagnostic = 80
         case backup = 88
+        case versions = 90
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
@@ -225,6 +227,7 @@ extension AdminResponse {
         case .nodes: .nodes
         case .rangeChange: .rangeChange
         case .balancer: .balancer
+        case .versions: .versions
         case .replicaCounts: .replicaCounts
         }
     }
@@ -259,6 +262,7 @@ extension AdminResponse {
         case .configurationChanged(let outcome): outcome.encode(into: &writer)
         case .rangeChange(let outcome): outcome.encode(into: &writer)
         case .balancer(let status): status.encode(into: &writer)
+        case .versions(let versions): versions.encode(into: &writer)
         case .replicaCounts(let counts): counts.encode(into: &writer)
         case .snapshot(let snapshot): snapshot.encode(into: &writer)
         case .health(let health): health.encode(into: &writer)
@@ -321,6 +325,7 @@ extension AdminResponse {
         case .configurationChanged: return .configurationChanged(try StoredOutcome(bytes, &reader))
         case .rangeChange: return .rangeChange(try RangeChangeOutcome(bytes, &reader))
         case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
+        case .versions: return .versions(try AdminVersions(bytes, &reader))
         case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))
         case .snapshot: return .snapshot(try MetricsSnapshot(bytes, &reader))
         case .health: return .health(try WorkerHealth(bytes, &reader))

@@ -75,6 +75,10 @@ package enum NodeRequest: Equatable, Sendable {
     case balancer
     /// Pauses or resumes the balancer on all nodes.
     case pauseBalancer(Bool)
+    /// The active cluster version, and the versions of each node.
+    case versions
+    /// Raises the active cluster version.
+    case finalize(ClusterVersion)
     /// The number of voters of each store.
     case replicaCounts
     /// Changes the number of voters of each range of a store.
@@ -158,6 +162,7 @@ extension NodeRequest {
         case data = 64
         case diagnostic = 80
         case backup = 88
+        case versions = 90, finalize
         case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
@@ -201,6 +206,8 @@ extension NodeRequest {
         case .changeRange: .changeRange
         case .balancer: .balancer
         case .pauseBalancer: .pauseBalancer
+        case .versions: .versions
+        case .finalize: .finalize
         case .replicaCounts: .replicaCounts
         case .setVoters: .setVoters
         }
@@ -271,6 +278,8 @@ extension NodeRequest {
         case .changeRange(let range, let change):
             writer.append(rangeID: range)
             change.encode(into: &writer)
+        case .versions: break
+        case .finalize(let version): writer.append(version.rawValue)
         case .pauseBalancer(let isPaused): writer.append(flag: isPaused)
         case .setVoters(let store, let count):
             writer.append(store.rawValue)
@@ -358,6 +367,8 @@ extension NodeRequest {
         case .changeRange:
             .changeRange(try reader.readRangeID(bytes), try AdminRangeChange(bytes, &reader))
         case .balancer: .balancer
+        case .versions: .versions
+        case .finalize: .finalize(ClusterVersion(rawValue: try reader.readUInt8(bytes)))
         case .pauseBalancer: .pauseBalancer(try reader.flag(bytes))
         case .replicaCounts: .replicaCounts
         case .setVoters: .setVoters(try reader.store(bytes), try reader.amount(bytes))

@@ -17,6 +17,8 @@ struct ClusterCoordinator {
     private(set) var isRegistering = false
     /// A proposal to register this node's name is in flight.
     var isRegisteringName = false
+    /// A proposal to register this node's cluster versions is in flight.
+    var isRegisteringVersions = false
     var membership = MembershipWatch()
     var quorum = QuorumWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.

@@ -23,6 +23,7 @@ extension Worker {
 
     /// Call about once a second. `hasLink` tells whether the link to a node is open.
     func reviewCluster(hasLink: (NodeID) -> Bool) {
+        registerOwnVersions()
         guard reportsClusterEvents else { return }
         reviewMembership()
         // Losing the quorum is no error when all nodes are stopped together.

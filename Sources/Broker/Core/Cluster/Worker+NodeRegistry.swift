@@ -11,6 +11,8 @@ enum NodeRegistryTask {
     case zone
     /// This node is registering its name.
     case name
+    /// This node is registering its cluster versions.
+    case versions
     /// A node is asking to join. It retries by itself if necessary.
     case guest
     /// An admin request, identified by its ticket.
@@ -45,6 +47,7 @@ extension Worker {
         updateDrainState()
         registerOwnAddress()
         registerOwnZone()
+        registerOwnVersions()
         reviewMembership()
     }
 
@@ -151,6 +154,7 @@ extension Worker {
             if response == nil { registerOwnAddress() }
         case .zone: if response == nil { registerOwnZone() }
         case .name: cluster.isRegisteringName = false
+        case .versions: cluster.isRegisteringVersions = false
         case .guest: break
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))

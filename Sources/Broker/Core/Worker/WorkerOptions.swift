@@ -30,6 +30,8 @@ package struct WorkerOptions: Sendable {
     package var zone = ""
     /// This node's name. A node without one reports no cluster events.
     package var name = ""
+    /// The cluster versions that this node registers. If nil, the cluster has no active version.
+    package var versions: VersionRange?
     package var peerDirectory = PeerDirectory()
 
     package init(

@@ -5,7 +5,7 @@ package enum LinkEvent: Equatable, Sendable {
     /// The link to this epoch of the node is open.
     case reachable(NodeID, LivenessEpoch)
     /// The link is down and will be retried. Reported once per outage, and once more if a later
-    /// failure suggests a wrong key.
+    /// failure suggests a wrong key or version.
     case unreachable(NodeID, LinkFailure)
     /// Unacknowledged blocks for the node were dropped and may not have arrived, because the node
     /// was removed, lost its receive state, or restarted. Reported before the first block from a
@@ -35,14 +35,20 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The peer sent bytes that are not valid in the link protocol.
     case damaged
     case refused(LinkVerdict)
+    /// The two nodes have no cluster version in common.
+    case incompatible(own: VersionRange, peer: VersionRange)
     /// This node closed the link because of a new address, a new node epoch or a newer connection.
     case replaced
 
     private static let keyHint = "check that both nodes have the same cluster.keyFile"
 
-    /// True if the likely cause is that the cluster keys differ, or that only one node has a key.
-    var suggestsWrongKey: Bool {
-        if case .handshake = self { true } else { self == .damaged }
+    /// True if the likely cause is that the cluster keys or versions differ, or that only one node
+    /// has a key.
+    var needsOperator: Bool {
+        switch self {
+        case .handshake, .damaged, .incompatible: true
+        case .broken, .silent, .refused, .replaced: false
+        }
     }
 
     package var description: String {
@@ -52,6 +58,7 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .silent: "timed out waiting for data"
         case .damaged: "received invalid data; " + Self.keyHint
         case .refused(let verdict): "refused: \(verdict)"
+        case .incompatible(let own, let peer): own.conflict(with: peer)
         case .replaced: "replaced by a newer link"
         }
     }

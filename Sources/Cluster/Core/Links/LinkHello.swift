@@ -46,6 +46,11 @@ package struct LinkHello: Equatable, Sendable {
         self.target = target
         self.address = address
     }
+
+    package var versions: VersionRange {
+        get { LinkFormat.versions(version, compatibleFrom) }
+        set { (version, compatibleFrom) = LinkFormat.numbers(of: newValue) }
+    }
 }
 
 /// The response to a `LinkHello`.
@@ -68,6 +73,11 @@ package struct LinkWelcome: Equatable, Sendable {
         self.verdict = verdict
         self.address = address
     }
+
+    package var versions: VersionRange {
+        get { LinkFormat.versions(version, compatibleFrom) }
+        set { (version, compatibleFrom) = LinkFormat.numbers(of: newValue) }
+    }
 }
 
 /// The result of parsing the bytes received so far.
@@ -82,14 +92,12 @@ extension LinkParse: Equatable where Value: Equatable {}
 
 /// The versions, sizes and handshake encoding of the link protocol. See Docs/FORMATS.md.
 package enum LinkFormat {
-    /// The protocol version.
-    /// - 2: messages that arrive together are sent as a batch, and retained messages name their
-    ///   outbox.
-    /// - 3: nodes need not host every range; nodes can be drained and ranges recovered.
-    /// - 4: inserts carry admission terms, queues are paged, and nodes report their backlog.
-    package static let version: UInt16 = 4
-    /// The oldest version that this version can interoperate with.
-    package static let compatibleFrom: UInt16 = 4
+    /// The newest and the oldest protocol version of this release.
+    package static let version = numbers(of: .supported).version
+    package static let compatibleFrom = numbers(of: .supported).compatibleFrom
+    /// A protocol version is this much higher than its cluster version, because cluster version 1
+    /// had the protocol versions 1 to 3.
+    private static let versionOffset: UInt16 = 2
     static let magic: StaticString = "APUSLINK"
     static let openingSize = 14
     private static let identitySize = 34
@@ -197,8 +205,19 @@ package enum LinkFormat {
             cluster: cluster)
     }
 
-    /// Returns whether a peer's version range overlaps this node's.
-    static func isCompatible(_ version: UInt16, _ compatibleFrom: UInt16) -> Bool {
-        version >= self.compatibleFrom && self.version >= compatibleFrom
+    static func numbers(of range: VersionRange) -> (version: UInt16, compatibleFrom: UInt16) {
+        (
+            UInt16(range.newest.rawValue) + versionOffset,
+            UInt16(range.oldest.rawValue) + versionOffset
+        )
+    }
+
+    static func versions(_ version: UInt16, _ compatibleFrom: UInt16) -> VersionRange {
+        func convert(_ number: UInt16) -> ClusterVersion {
+            max(
+                ClusterVersion(rawValue: UInt8(clamping: Int(number) - Int(versionOffset))), .legacy
+            )
+        }
+        return VersionRange(oldest: convert(compatibleFrom), newest: convert(version))
     }
 }

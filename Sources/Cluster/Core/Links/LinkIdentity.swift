@@ -19,6 +19,8 @@ package struct LinkIdentity: Equatable, Sendable {
 package struct LinkOptions: Sendable {
     /// The address at which other nodes reach this one, or nil if they need not connect to it.
     package var address: ListenAddress?
+    /// A peer is refused unless it works with one of these versions.
+    package var versions = VersionRange.supported
     /// True while the nodes are still bootstrapping their cluster.
     package var isBootstrapping = false
     /// The maximum size of one mail frame including its header. A peer can make this node buffer

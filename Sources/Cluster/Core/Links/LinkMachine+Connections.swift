@@ -115,7 +115,9 @@ extension LinkMachine {
         port.setInputLimit(connection.pointee.key, LinkFormat.handshakeMax)
         control.removeAll()
         let node = peers[pointer: connection.pointee.peer].pointee.node
-        LinkFormat.encode(LinkHello(identity, to: node, from: options.address), into: &control)
+        var hello = LinkHello(identity, to: node, from: options.address)
+        hello.versions = options.versions
+        LinkFormat.encode(hello, into: &control)
         say(slot)
     }
 
@@ -156,11 +158,11 @@ extension LinkMachine {
         peer.pointee.retryAt = now + pause(peer.pointee.failures, failure)
         peer.pointee.failures += 1
         due(peer.pointee.retryAt)
-        // Report a wrong key even if the peer is already unreachable: a peer that starts later
-        // first fails for another reason.
-        let isNewCause = failure.suggestsWrongKey && !peer.pointee.hasReportedWrongKey
+        // Report a wrong key or version even if the peer is already unreachable: a peer that starts
+        // later first fails for another reason.
+        let isNewCause = failure.needsOperator && !peer.pointee.hasAlertedOperator
         guard peer.pointee.isReachable != false || isNewCause else { return }
-        if isNewCause { peer.pointee.hasReportedWrongKey = true }
+        if isNewCause { peer.pointee.hasAlertedOperator = true }
         peer.pointee.isReachable = false
         events.append(.unreachable(peer.pointee.node, failure))
     }
@@ -199,7 +201,7 @@ extension LinkMachine {
 
     private func validate(_ hello: LinkHello) -> LinkVerdict {
         let sender = hello.identity.address
-        guard LinkFormat.isCompatible(hello.version, hello.compatibleFrom) else { return .version }
+        guard options.versions.overlaps(hello.versions) else { return .version }
         guard hello.identity.cluster == identity.cluster else { return .foreignCluster }
         guard hello.target == identity.address.node else { return .wrongNode }
         guard sender.node != identity.address.node else { return .duplicateID }
@@ -224,7 +226,9 @@ extension LinkMachine {
 
     private func respond(_ slot: Int32, _ verdict: LinkVerdict) {
         control.removeAll()
-        LinkFormat.encode(LinkWelcome(identity, verdict, at: options.address), into: &control)
+        var welcome = LinkWelcome(identity, verdict, at: options.address)
+        welcome.versions = options.versions
+        LinkFormat.encode(welcome, into: &control)
         say(slot)
     }
 
@@ -284,6 +288,10 @@ extension LinkMachine {
                 begin(slot, index, welcome.identity)
                 return size
             }
+            if verdict == .version {
+                hangUp(slot, .incompatible(own: options.versions, peer: welcome.versions))
+                return bytes.count
+            }
             let node = peers[pointer: index].pointee.node
             // Report only rejections by the peer, not this node's own rejection of the peer's
             // welcome.
@@ -299,9 +307,7 @@ extension LinkMachine {
     private func validate(_ welcome: LinkWelcome, of index: Int32) -> LinkVerdict {
         let peer = peers[pointer: index]
         guard welcome.verdict == .welcome else { return welcome.verdict }
-        guard LinkFormat.isCompatible(welcome.version, welcome.compatibleFrom) else {
-            return .version
-        }
+        guard options.versions.overlaps(welcome.versions) else { return .version }
         guard welcome.identity.cluster == identity.cluster else { return .foreignCluster }
         guard welcome.identity.address.node == peer.pointee.node else { return .wrongNode }
         return isOver(peer, welcome.identity.incarnation) ? .outdated : .welcome
@@ -317,7 +323,7 @@ extension LinkMachine {
         counters.opened += 1
         peer.pointee.refusal = nil
         peer.pointee.isReachable = true
-        peer.pointee.hasReportedWrongKey = false
+        peer.pointee.hasAlertedOperator = false
         markDirty(index)
         events.append(.reachable(sender.address.node, sender.incarnation))
     }

@@ -19,7 +19,7 @@ import Base
 /// the port. In each turn, set `now` first and call `endTurn` last.
 package final class LinkMachine<Port: LinkPort> {
     package let identity: LinkIdentity
-    package let options: LinkOptions
+    package private(set) var options: LinkOptions
     /// The port owns this machine or outlives it.
     unowned(unsafe) let port: Port
     /// The current time. Must be set before any other call.
@@ -79,6 +79,9 @@ package final class LinkMachine<Port: LinkPort> {
     deinit {
         for index in peerList { peers.remove(index) }
     }
+
+    /// Refuses peers from now on that cannot work with the cluster's active version.
+    package func require(_ active: ClusterVersion) { options.versions.raiseOldest(to: active) }
 
     // MARK: Peers
 

@@ -20,9 +20,9 @@ struct LinkPeer: ~Copyable {
     var failures = 0
     /// The reachability last reported to the owner. Nil until the first attempt has finished.
     var isReachable: Bool?
-    /// True if a failure that suggests a wrong key has been reported since the peer was last
+    /// True if a failure that needs an operator has been reported since the peer was last
     /// reachable.
-    var hasReportedWrongKey = false
+    var hasAlertedOperator = false
     /// The rejection last reported to the owner.
     var refusal: LinkVerdict?
     var queue: LinkQueue

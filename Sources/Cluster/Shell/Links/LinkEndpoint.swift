@@ -101,6 +101,9 @@ package final class LinkEndpoint {
         machine.meet(node, incarnation)
     }
 
+    /// Refuses peers from now on that cannot work with the cluster's active version.
+    package func require(_ active: ClusterVersion) { machine.require(active) }
+
     /// Closes the links to a node, ignores further input from it, and drops its unacknowledged
     /// blocks. `LinkEvent.ended` is reported before this returns or, if this is called from an
     /// event callback, after that callback.
@@ -138,6 +141,9 @@ package final class LinkEndpoint {
 
     /// Returns whether this loop's link to a node is open.
     package func isReachable(_ node: NodeID) -> Bool { machine.isReachable(node) }
+
+    /// The cluster versions of which a peer must work with one.
+    package var versions: VersionRange { machine.options.versions }
 
     package var counters: LinkCounters { machine.counters }
 

@@ -258,6 +258,9 @@ package final class RangeClient {
 
     func send(_ batch: CommandBatch, to leader: WorkerAddress, _ sendBuffer: SendBuffer) {
         batch.writeHead(lane: lane)
+        batch.bytes.patch(
+            bigEndian: sendBuffer.versions.active.rawValue,
+            at: CommandEnvelope.proposerVersionOffset)
         sendBuffer.send(.proposal, to: leader) { $0.append(batch.bytes.bytes) }
     }
 

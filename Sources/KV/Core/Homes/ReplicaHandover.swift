@@ -18,13 +18,13 @@ struct ReplicaHandover {
     init(_ replica: RangeReplica) {
         state = AppliedState(replica)
         clock = replica.clock
-        lastRead = replica.lastRead
+        lastRead = replica.queries.lastRead
         newest = replica.newest
     }
 
     func restore(into replica: RangeReplica) {
         replica.clock = clock
-        replica.lastRead = lastRead
+        replica.queries.lastRead = lastRead
         replica.newest = newest
     }
 

@@ -4,4 +4,6 @@ struct DeferredQueries {
     var new: [WaitingQueries.Item] = []
     /// Queries that wait for a read permit, in ascending order of request number.
     var waiting: [WaitingQueries] = []
+    /// The number of the last read-index request.
+    var lastRead: UInt64 = 0
 }

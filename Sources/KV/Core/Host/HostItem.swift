@@ -73,23 +73,30 @@ struct HostItem {
 /// One entry of a range's log: the items that the leader's host collected in one turn.
 ///
 /// ```
-///  version u8 = 1 | leader's time u64 | item item ...
+///  cluster version u8 | leader's time u64 | item item ...
 /// ```
+/// The version is the one that the items need. It is how a range learns of a new active version,
+/// at the same index on every replica.
 enum LogEntry {
-    static let formatVersion: UInt8 = 1
     /// The size of an entry without items.
     static let headSize = 9
 
-    static func begin(_ writer: inout ByteWriter, time: WallTime) {
-        writer.append(formatVersion)
+    static func begin(_ writer: inout ByteWriter, version: ClusterVersion, time: WallTime) {
+        writer.append(version.rawValue)
         writer.append(bigEndian: time.milliseconds)
+    }
+
+    /// Makes an entry that has been begun require at least `version`.
+    static func raise(_ writer: inout ByteWriter, to version: ClusterVersion) {
+        if writer.bytes[0] < version.rawValue { writer.patch(bigEndian: version.rawValue, at: 0) }
     }
 
     static func readHead(
         _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> WallTime {
-        guard try reader.readUInt8(bytes) == formatVersion else { throw ByteShortage() }
-        return WallTime(milliseconds: try reader.readUInt64(bytes))
+    ) throws(ByteShortage) -> (version: ClusterVersion, time: WallTime) {
+        let version = ClusterVersion(rawValue: try reader.readUInt8(bytes))
+        guard version >= .legacy else { throw ByteShortage() }
+        return (version, WallTime(milliseconds: try reader.readUInt64(bytes)))
     }
 
     /// Whether a `CommittedEntry` splits its range. Such an entry contains no other item.

@@ -89,9 +89,10 @@ extension RangeHost {
     private func receiveProposal(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
         let envelope = try CommandEnvelope(body, reader: &reader)
-        guard envelope.isWhole(body, reader: reader), envelope.number > 0 else {
-            throw ByteShortage()
-        }
+        guard envelope.isWhole(body, reader: reader), envelope.number > 0,
+            body.withUnsafeBytes(CommandEnvelope.proposerVersion)
+                <= sendBuffer.versions.supported.newest
+        else { throw ByteShortage() }
         guard let replica = replicaByID[envelope.range] else {
             refuse(envelope, .notLeader, to: sender)
             return

@@ -60,6 +60,7 @@ extension RangeHost {
         placement.record(update, at: now)
         let begun = update.alive.filter { update[$0]?.epoch != nodeRegistry[$0]?.epoch }
         nodeRegistry = update
+        sendBuffer.versions.activate(update.activeVersion)
         reportSoon()
         for replica in replicas where replica.isLeading {
             fenceEnded(in: replica)

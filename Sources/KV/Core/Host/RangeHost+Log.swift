@@ -11,6 +11,7 @@ extension RangeHost {
     /// item only needs the leader's timestamp.
     func commit(_ item: HostItem, to replica: RangeReplica) -> Int {
         replica.time = time(of: replica)
+        replica.version = sendBuffer.versions.active
         if item.kind == .commands { replica.queue.setTime(replica.time, of: item) }
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         return apply(item.kind, bytes, from: item.from, to: replica)
@@ -37,8 +38,15 @@ extension RangeHost {
         // A split gets its own entry, because a replica may have to pause before applying it.
         if item.kind == .split { propose(replica) }
         let time = time(of: replica)
-        if replica.draft.isEmpty { LogEntry.begin(&replica.draft, time: time) }
-        if item.kind == .commands { replica.queue.setTime(time, of: item) }
+        if replica.draft.isEmpty {
+            let version = max(replica.version, sendBuffer.versions.active)
+            LogEntry.begin(&replica.draft, version: version, time: time)
+        }
+        if item.kind == .commands {
+            // The proposer may have learned of a new active version before this host.
+            LogEntry.raise(&replica.draft, to: CommandEnvelope.proposerVersion(bytes))
+            replica.queue.setTime(time, of: item)
+        }
         HostItem.append(item.kind, from: item.from, to: &replica.draft) {
             $0.append(bytes)
         }
@@ -108,7 +116,9 @@ extension RangeHost {
                 changeMembers(bytes.extracting(reader.offset..<reader.end), of: replica)
                 return 1
             }
-            let time = try LogEntry.readHead(bytes, &reader)
+            let (version, time) = try LogEntry.readHead(bytes, &reader)
+            sendBuffer.versions.require(version, for: entry.range)
+            replica.version = max(replica.version, version)
             replica.time = max(replica.time, time)
             if !replica.isLeading { replica.clock.hear(time, at: now, wallTime) }
         } catch {

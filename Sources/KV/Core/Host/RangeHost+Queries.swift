@@ -64,15 +64,15 @@ extension RangeHost {
         guard !replica.queries.new.isEmpty || !replica.newLeases.isEmpty, let consensus else {
             return
         }
-        replica.lastRead += 1
+        replica.queries.lastRead += 1
         replica.queries.waiting.append(
             WaitingQueries(
-                number: replica.lastRead, items: replica.queries.new,
+                number: replica.queries.lastRead, items: replica.queries.new,
                 leases: replica.newLeases))
         replica.queries.new = []
         replica.newLeases = []
         sendBuffer.send(.readRequest, to: consensus) { writer in
-            ReadPermit(range: replica.descriptor.id, number: replica.lastRead)
+            ReadPermit(range: replica.descriptor.id, number: replica.queries.lastRead)
                 .encode(into: &writer)
         }
     }

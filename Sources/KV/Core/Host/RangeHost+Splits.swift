@@ -123,6 +123,7 @@ extension RangeHost {
             descriptor: upper, machine: machine, engine: replica.engine, lanes: replica.lanes,
             appliedIndex: replica.appliedIndex, time: replica.time)
         half.releasedThrough = replica.releasedThrough
+        half.version = replica.version
         half.members = replica.members
         half.clock = replica.clock
         half.newest = replica.newest

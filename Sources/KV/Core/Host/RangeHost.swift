@@ -169,6 +169,8 @@ package final class RangeHost {
             descriptor: state.descriptor, machine: machine,
             engine: engine(of: state.descriptor.id.store), lanes: state.lanes,
             appliedIndex: state.appliedIndex, time: state.time)
+        sendBuffer.versions.require(state.version, for: state.descriptor.id)
+        replica.version = state.version
         replica.members = state.members
         // No loop has cached a route yet, so no response has to wait for an invalidation.
         replica.lanes.releaseAll()

@@ -39,6 +39,8 @@ final class RangeReplica {
     var draft = ByteWriter(capacity: 0)
     /// The range time: the largest leader timestamp in the log so far.
     var time: WallTime
+    /// The highest cluster version in the log so far. Replicated.
+    var version = ClusterVersion.legacy
     var clock = RangeClock()
     var queue = HostQueue()
     /// Whether the replica is in the host's list of replicas with pending work.
@@ -55,8 +57,6 @@ final class RangeReplica {
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
     var queries = DeferredQueries()
-    /// The number of the last read-index request.
-    var lastRead: UInt64 = 0
     /// The replica's load, and what else the balancer knows about it.
     var balance = ReplicaBalance()
 
@@ -105,7 +105,7 @@ final class RangeReplica {
 
     var position: ApplyPosition {
         ApplyPosition(
-            index: appliedIndex, time: time,
+            index: appliedIndex, time: time, version: version,
             // Use the log's term, which is the same on all replicas. The known leader term may
             // differ between them.
             term: logTerm > 0 ? logTerm : descriptor.leaderTerm, isLeader: isLeading)

@@ -90,6 +90,8 @@ package struct AppliedState {
     package var history = TermHistory()
     /// See `RangeMachine.summary`.
     package var summary: [UInt8] = []
+    /// The highest cluster version in the applied entries.
+    package var version = ClusterVersion.legacy
 
     /// A log starts after an implicit entry that represents the range's initial state. A replica
     /// that joins later with an empty log is therefore sent that state as a snapshot.
@@ -112,6 +114,7 @@ package struct AppliedState {
         logIndex = replica.logIndex
         logTerm = replica.logTerm
         history = replica.history
+        version = replica.version
         summary = replica.machine.summary
         invariant(summary.count <= RangeLimits.summaryBytesMax, "summary size \(summary.count)")
     }
@@ -144,13 +147,14 @@ package struct AppliedState {
         lanes.encode(into: &writer)
         writer.append(lengthPrefixed32: summary.span.bytes)
         history.encode(into: &writer)
+        writer.append(version.rawValue)
         return (Self.key(descriptor.id), writer.array)
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(bytes)
-        let version = try reader.readUInt8(bytes)
-        guard version == 1 || version == Self.formatVersion else { throw ByteShortage() }
+        let format = try reader.readUInt8(bytes)
+        guard format == 1 || format == Self.formatVersion else { throw ByteShortage() }
         appliedIndex = try reader.readUInt64(bytes)
         time = WallTime(milliseconds: try reader.readUInt64(bytes))
         logIndex = try reader.readUInt64(bytes)
@@ -160,8 +164,9 @@ package struct AppliedState {
         lanes = try LaneTable(bytes, reader: &reader)
         summary = bytes.array(try reader.takeLengthPrefixed32(bytes))
         history =
-            version == 1
+            format == 1
             ? TermHistory(from: LogPosition(index: logIndex, term: logTerm))
             : try TermHistory(bytes, reader: &reader)
+        if !reader.isAtEnd { version = ClusterVersion(rawValue: try reader.readUInt8(bytes)) }
     }
 }

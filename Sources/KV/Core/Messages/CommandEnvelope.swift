@@ -26,7 +26,8 @@ package struct LaneID: Hashable, Comparable, Sendable {
 ///   36 number in the lane u64                  44 leader's time u64  52 count of commands u32
 ///   56 command: key length u32 | routing key | command length u32 | command bytes      ...
 /// ```
-/// The proposer sends a time of zero. The leader sets it when it appends the entry.
+/// In place of the time, the proposer sends the cluster version that its commands may need. The
+/// leader sets the time when it appends the entry.
 package struct CommandEnvelope: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
     package static let headBytes = 56
@@ -34,6 +35,7 @@ package struct CommandEnvelope: Equatable, Sendable {
     package static let boundaryVersionOffset = 10
     package static let numberOffset = 36
     package static let timeOffset = 44
+    static let proposerVersionOffset = timeOffset + 7
     package static let countOffset = 52
 
     package var range: RangeID
@@ -79,6 +81,11 @@ package struct CommandEnvelope: Equatable, Sendable {
         number = try reader.readUInt64(bytes)
         time = WallTime(milliseconds: try reader.readUInt64(bytes))
         count = Int(try reader.readUInt32(bytes))
+    }
+
+    /// The cluster version in a proposal whose time the leader has not set yet.
+    static func proposerVersion(_ proposal: UnsafeRawBufferPointer) -> ClusterVersion {
+        ClusterVersion(rawValue: proposal[proposerVersionOffset])
     }
 
     /// Whether exactly `count` commands follow the head and nothing else.

@@ -5,7 +5,8 @@ import Base
 /// Invariant: each store has at most one number of voters, which is odd and within `voterCounts`.
 /// ```
 ///   position u64 | flags u8 | count u8, each: store u8 | voters u8
-///   flags: 1 the balancer is paused
+///   active cluster version u8, if flag 2 is set
+///   flags: 1 the balancer is paused, 2 has an active version
 /// ```
 package struct ClusterSettings: Equatable, Sendable {
     /// The bounds on the number of voters of a range.
@@ -14,6 +15,8 @@ package struct ClusterSettings: Equatable, Sendable {
     /// A store without an entry uses the number with which the cluster was bootstrapped.
     private var voters: [StoreKind: Int] = [:]
     private(set) var isBalancerPaused = false
+    /// Nil until the nodes of a new cluster have registered their versions. Never falls.
+    private(set) var activeVersion: ClusterVersion?
     /// The log position of the last change, or 0 if there has been none.
     private(set) var changedAt: UInt64 = 0
 
@@ -31,19 +34,26 @@ package struct ClusterSettings: Equatable, Sendable {
         changedAt = position
     }
 
+    mutating func activate(_ version: ClusterVersion, at position: UInt64) {
+        activeVersion = version
+        changedAt = position
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: changedAt)
-        writer.append(isBalancerPaused ? 1 : 0)
+        writer.append((isBalancerPaused ? 1 : 0) | (activeVersion == nil ? 0 : 2))
         writer.append(UInt8(voters.count))
         for (store, count) in voters.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             writer.append(store.rawValue)
             writer.append(UInt8(count))
         }
+        if let activeVersion { writer.append(activeVersion.rawValue) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         changedAt = try reader.readUInt64(bytes)
-        isBalancerPaused = try reader.readUInt8(bytes) & 1 != 0
+        let flags = try reader.readUInt8(bytes)
+        isBalancerPaused = flags & 1 != 0
         for _ in 0..<(try reader.readUInt8(bytes)) {
             let store = StoreKind(rawValue: try reader.readUInt8(bytes))
             let count = Int(try reader.readUInt8(bytes))
@@ -52,6 +62,7 @@ package struct ClusterSettings: Equatable, Sendable {
             }
             voters[store] = count
         }
+        if flags & 2 != 0 { activeVersion = ClusterVersion(rawValue: try reader.readUInt8(bytes)) }
     }
 }
 

@@ -35,6 +35,11 @@ package struct NodeRegistry: Equatable, Sendable {
         package var zone = ""
         /// The node's name (`node.name`), or empty until it has registered one. Not unique.
         package var name = ""
+        /// The cluster versions that the node's release works with, or nil until it has registered
+        /// them.
+        package var versions: VersionRange?
+        /// Whether `versions` was registered in `epoch`. A new epoch may run another release.
+        package var areVersionsCurrent = false
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -129,6 +134,7 @@ package struct NodeRegistry: Equatable, Sendable {
         change(node, at: position) {
             $0.epoch = epoch
             $0.isOver = false
+            $0.areVersionsCurrent = false
         }
         return true
     }
@@ -192,6 +198,9 @@ package struct NodeRegistry: Equatable, Sendable {
         case .setName(let node, let name):
             guard let known = nodes[node], known.standing != .gone else { return .unknown }
             if known.name != name { change(node, at: position) { $0.name = name } }
+        case .setVersions(let node, let epoch, let versions):
+            register(versions, of: node, in: epoch, at: position)
+        case .finalize(let target, let node): return finalize(target, by: node, at: position)
         case .setVoters(let store, let count): return setVoters(of: store, to: count, at: position)
         case .setBalancerPaused(let isPaused):
             guard isPaused != isBalancerPaused else { return .done }
@@ -213,6 +222,31 @@ package struct NodeRegistry: Equatable, Sendable {
         settings.setVoters(of: store, to: count, at: position)
         version = max(version, position)
         return .done
+    }
+
+    private mutating func register(
+        _ versions: VersionRange, of node: NodeID, in epoch: LivenessEpoch, at position: UInt64
+    ) {
+        if let known = nodes[node], known.epoch == epoch, !known.areVersionsCurrent {
+            change(node, at: position) { ($0.versions, $0.areVersionsCurrent) = (versions, true) }
+        }
+        if let first = firstVersion(registering: versions, of: node) {
+            activate(first, at: position)
+        }
+    }
+
+    private mutating func finalize(_ target: ClusterVersion, by node: NodeID, at position: UInt64)
+        -> NodeRegistryResponse
+    {
+        if let activeVersion, activeVersion >= target { return .done }
+        guard obstacles(to: target, besides: node).isEmpty else { return .outdated }
+        activate(target, at: position)
+        return .done
+    }
+
+    private mutating func activate(_ target: ClusterVersion, at position: UInt64) {
+        settings.activate(target, at: position)
+        version = max(version, position)
     }
 
     private mutating func leave(_ node: NodeID, at position: UInt64) -> NodeRegistryResponse {
@@ -274,7 +308,9 @@ package struct NodeRegistry: Equatable, Sendable {
 ///   node's record: epoch u64 | flags u8 | status u8 | position u64 | address: length u16, text
 ///                  zone, if flag 4 is set: length u16, text
 ///                  name, if flag 8 is set: length u16, text
-///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name
+///                  versions, if flag 16 is set: oldest u8, newest u8
+///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name, 16 has versions,
+///                  32 they were registered in this epoch
 /// ```
 extension NodeRegistry {
     package static let formatVersion: UInt8 = 1
@@ -312,12 +348,14 @@ extension NodeRegistry.Node {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: epoch.rawValue)
         let texts: UInt8 = (zone.isEmpty ? 0 : 4) | (name.isEmpty ? 0 : 8)
-        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | texts)
+        let versionFlags: UInt8 = (versions == nil ? 0 : 16) | (areVersionsCurrent ? 32 : 0)
+        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | texts | versionFlags)
         writer.append(standing.rawValue)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
         if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
         if !name.isEmpty { writer.append(lengthPrefixed16: Array(name.utf8)) }
+        versions?.encode(into: &writer)
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -333,6 +371,8 @@ extension NodeRegistry.Node {
         address = try reader.readAddress(bytes)
         if flags & 4 != 0 { zone = try reader.readName(bytes) }
         if flags & 8 != 0 { name = try reader.readName(bytes) }
+        if flags & 16 != 0 { versions = try VersionRange(bytes, reader: &reader) }
+        areVersionsCurrent = flags & 32 != 0
     }
 }
 

@@ -9,6 +9,8 @@ import Base
 ///   set name:   ... kind u8 | node u64 | name: length u16, text
 ///   set voters: ... kind u8 | store u8 | voters u8
 ///   set paused: ... kind u8 | is paused u8
+///   versions:   ... kind u8 | node u64 | epoch u64 | oldest u8 | newest u8
+///   finalize:   ... kind u8 | cluster version u8 | proposing node u64
 /// ```
 package enum NodeRegistryCommand: Equatable, Sendable {
     /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
@@ -35,6 +37,11 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     case setVoters(StoreKind, Int)
     /// Suspends or resumes the balancer on all nodes.
     case setBalancerPaused(Bool)
+    /// Records the cluster versions that a node works with. Each node proposes its own, once in
+    /// each epoch.
+    case setVersions(NodeID, LivenessEpoch, VersionRange)
+    /// Raises the active cluster version, if every member besides the proposer works with it.
+    case finalize(ClusterVersion, by: NodeID)
 
     package static let formatVersion: UInt8 = 1
     /// The routing key. Any key would do, because the range is never split.
@@ -42,7 +49,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
 
     private enum Kind: UInt8 {
         case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
-        case setName
+        case setName, setVersions, finalize
     }
 
     package static func == (left: NodeRegistryCommand, right: NodeRegistryCommand) -> Bool {
@@ -99,6 +106,15 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         case .setBalancerPaused(let isPaused):
             writer.append(Kind.setBalancerPaused.rawValue)
             writer.append(isPaused ? 1 : 0)
+        case .setVersions(let node, let epoch, let versions):
+            writer.append(Kind.setVersions.rawValue)
+            writer.append(bigEndian: node.rawValue)
+            writer.append(bigEndian: epoch.rawValue)
+            versions.encode(into: &writer)
+        case .finalize(let version, let node):
+            writer.append(Kind.finalize.rawValue)
+            writer.append(version.rawValue)
+            writer.append(bigEndian: node.rawValue)
         }
     }
 
@@ -136,6 +152,13 @@ package enum NodeRegistryCommand: Equatable, Sendable {
             }
             self = .setVoters(store, Int(try reader.readUInt8(bytes)))
         case .setBalancerPaused: self = .setBalancerPaused(try reader.readUInt8(bytes) != 0)
+        case .setVersions:
+            let node = NodeID(try reader.readUInt64(bytes))
+            let epoch = LivenessEpoch(try reader.readUInt64(bytes))
+            self = .setVersions(node, epoch, try VersionRange(bytes, reader: &reader))
+        case .finalize:
+            let version = ClusterVersion(rawValue: try reader.readUInt8(bytes))
+            self = .finalize(version, by: NodeID(try reader.readUInt64(bytes)))
         }
     }
 
@@ -164,4 +187,6 @@ package enum NodeRegistryResponse: UInt8, Sendable, CaseIterable {
     /// The cluster has reached its maximum number of nodes.
     case full = 6
     case malformed = 7
+    /// A member is down, or does not work with the cluster version.
+    case outdated = 8
 }

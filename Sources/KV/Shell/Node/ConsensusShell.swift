@@ -105,6 +105,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         guard let links else { return }
         if kind == .nodeRegistry, let nodeRegistry = try? NodeRegistry(body) {
             nodeRegistryLinks.follow(nodeRegistry, links, besides: node)
+            sendBuffer.versions.activate(nodeRegistry.activeVersion)
         } else if kind == .nodeMoved, let moved = try? MovedNode(body) {
             nodeRegistryLinks.follow(moved, links)
         }

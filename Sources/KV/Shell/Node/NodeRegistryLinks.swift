@@ -17,6 +17,7 @@ package struct NodeRegistryLinks {
         guard update.version >= nodeRegistry.version else { return }
         let old = nodeRegistry
         nodeRegistry = update
+        if let active = update.activeVersion { links.require(active) }
         for (node, known) in update.nodes.sorted(by: { $0.key < $1.key }) where node != own {
             if known.standing == .gone {
                 isHandshakeDone[node] = nil

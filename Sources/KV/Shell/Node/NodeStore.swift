@@ -61,6 +61,8 @@ package final class NodeStore: RangeSource, Sendable {
     let snapshotResponses: CompletionQueue<SnapshotResponse>
     /// The newest node addresses, while the job that saves them is queued.
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
+    /// 1 while the job that raises the directory's format is queued. Only loop 0 queues it.
+    private let isRaisingFormat = AtomicCells(count: 1)
     /// Counts the calls of `makeRoom` that requested a checkpoint.
     private let requests = AtomicCells(count: 1)
     /// 1 while the node considers its disk full, and otherwise 0.
@@ -88,7 +90,7 @@ package final class NodeStore: RangeSource, Sendable {
         }
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
-        checkpoints = StateReader(state, threadCount: 1, queueLimit: 4 * loops)
+        checkpoints = StateReader(state, threadCount: 1, queueLimit: 4 * loops + 1)
         snapshots = SnapshotThread(state)
         exports = ExportThread(state, now: options.now)
         snapshotResponses = CompletionQueue(loops: loops)
@@ -216,6 +218,19 @@ package final class NodeStore: RangeSource, Sendable {
                 return newest
             }
             if let nodes { try? directory.save(nodes) }
+        }
+        invariant(isTaken, "the checkpoint queue is full")
+    }
+
+    /// Raises the directory's format to the cluster's active version. At most one job is queued. If
+    /// the write fails, the next call repeats it; until then an older release still stops at the
+    /// first log entry or range of the later version.
+    package func raiseFormat(to version: ClusterVersion) {
+        guard version > directory.format, isRaisingFormat.load(0) == 0 else { return }
+        isRaisingFormat.publish(0, 1)
+        let isTaken = checkpoints.run { [directory, isRaisingFormat] _ in
+            try? directory.raiseFormat(to: version)
+            isRaisingFormat.publish(0, 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
     }

@@ -1,0 +1,51 @@
+/// The cluster versions in which a node can work, from `oldest` through `newest`.
+package struct VersionRange: Equatable, Sendable {
+    /// The versions of this release.
+    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .rollingUpgrades)
+
+    package var oldest: ClusterVersion
+    package var newest: ClusterVersion
+
+    package init(oldest: ClusterVersion, newest: ClusterVersion) {
+        self.oldest = oldest
+        self.newest = newest
+    }
+
+    package func contains(_ version: ClusterVersion) -> Bool {
+        oldest <= version && version <= newest
+    }
+
+    package func overlaps(_ other: VersionRange) -> Bool {
+        oldest <= other.newest && other.oldest <= newest
+    }
+
+    /// Excludes the versions before `active`, because a cluster never returns to them.
+    package mutating func raiseOldest(to active: ClusterVersion) {
+        oldest = min(max(oldest, active), newest)
+    }
+
+    /// Explains to the operator why this node and a peer without a common version refuse each
+    /// other.
+    package func conflict(with peer: VersionRange) -> String {
+        let older = peer.newest < oldest ? "the peer is too old" : "this node is too old"
+        return "this node works with cluster \(self) and the peer with \(peer), so \(older); "
+            + "upgrade the older node, or roll back the newer one if the upgrade is not finalized"
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.append(oldest.rawValue)
+        writer.append(newest.rawValue)
+    }
+
+    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        oldest = ClusterVersion(rawValue: try reader.readUInt8(bytes))
+        newest = ClusterVersion(rawValue: try reader.readUInt8(bytes))
+        guard oldest <= newest else { throw ByteShortage() }
+    }
+}
+
+extension VersionRange: CustomStringConvertible {
+    package var description: String {
+        oldest == newest ? "version \(newest)" : "versions \(oldest) to \(newest)"
+    }
+}

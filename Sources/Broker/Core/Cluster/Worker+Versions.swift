@@ -1,0 +1,22 @@
+import Base
+import KV
+
+/// Registers the cluster versions that this node works with. Runs on the first worker only.
+extension Worker {
+    /// Called when the node registry changes, and by `reviewCluster`, which retries a failure.
+    func registerOwnVersions() {
+        guard address.worker == WorkerIndex(0), let versions = options.versions,
+            !cluster.isRegisteringVersions, !isDraining, needsToRegisterVersions
+        else { return }
+        let isProposed = change(.setVersions(address.node, epoch, versions), .versions)
+        cluster.isRegisteringVersions = isProposed
+    }
+
+    /// A standalone node has no record. It registers only to choose its first version.
+    private var needsToRegisterVersions: Bool {
+        let registry = host.nodeRegistry
+        guard options.isClustered else { return registry.activeVersion == nil }
+        return registry.isAlive(address.node, epoch) && registry.votersMax > 0
+            && registry[address.node]?.areVersionsCurrent == false
+    }
+}
