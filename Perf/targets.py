@@ -37,6 +37,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / ".build/release",
                         help="folder of apus and apus-perf")
     parser.add_argument("--baseline", type=program, help="an earlier apus to compare with")
+    parser.add_argument("--baseline-commit", help="its commit, for the page")
     parser.add_argument("--mosquitto", type=program,
                         default=shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto"))
     parser.add_argument("--flashmq", type=program, default=shutil.which("flashmq"))
@@ -142,6 +143,8 @@ def main() -> int:
         results.conditions["Commit"] = options.commit or subprocess.getoutput(
             f"git -C {shlex.quote(str(ROOT))} describe --always --dirty 2>/dev/null || echo unknown")
         status |= not measure(row, options, results)
+        if options.baseline_commit and rows.BASELINE in brokers(row, options):
+            results.conditions[rows.BASELINE] = f"commit {options.baseline_commit}"
         results.write(options.out / "results.json")
     write_page(results, options.out / PAGE.name)
     if options.publish:

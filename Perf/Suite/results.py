@@ -6,6 +6,8 @@ import pathlib
 import statistics
 from typing import Any
 
+from .rows import TWO_LOOPS
+
 # The metrics of one run, by name. Times are in microseconds.
 Run = dict[str, float]
 
@@ -47,7 +49,7 @@ class Results:
         machine = head["machine"]
         self.conditions["Processor"] = f"{machine['cpu_model']}, {machine['cpu_count']} cores"
         self.conditions["Kernel"] = ".".join(machine["kernel"].split("-")[0].split(".")[:2])
-        if "," not in broker and (version := head["broker"].get("version")):
+        if broker != TWO_LOOPS and (version := head["broker"].get("version")):
             self.conditions[broker] = version
 
 

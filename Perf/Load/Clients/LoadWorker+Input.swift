@@ -57,6 +57,7 @@ extension LoadWorker {
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
         let now = clock
         var offset = 0
+        defer { sendResponses(client) }
         while true {
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: .max) {
             case .needMore: return offset
@@ -90,7 +91,7 @@ extension LoadWorker {
         case .pubrel:
             let packet = try AckPacket.decode(header, bytes, decodeOptions)
             client.pointee.receivedIDs.remove(packet.packetID)
-            acknowledge(client, .pubcomp, packet.packetID)
+            acknowledge(.pubcomp, packet.packetID)
         case .connack, .suback, .unsuback, .pingresp, .disconnect, .auth, .connect,
             .subscribe, .unsubscribe, .pingreq:
             try readControlPacket(client, Packet.decode(header, bytes, decodeOptions))
@@ -117,9 +118,9 @@ extension LoadWorker {
     ) {
         switch packet.qos {
         case .atMostOnce: break
-        case .atLeastOnce: acknowledge(client, .puback, packet.packetID)
+        case .atLeastOnce: acknowledge(.puback, packet.packetID)
         case .exactlyOnce:
-            acknowledge(client, .pubrec, packet.packetID)
+            acknowledge(.pubrec, packet.packetID)
             guard client.pointee.receivedIDs.insert(packet.packetID) else {
                 state.pointee.counters.redelivered += 1
                 return
@@ -134,14 +135,18 @@ extension LoadWorker {
     }
 
     @inline(__always)
-    private func acknowledge(
-        _ client: UnsafeMutablePointer<LoadClient>, _ type: PacketType, _ packetID: UInt16
-    ) {
-        emit(client, 4) { destination in
-            _ = AckEncoding.write(
-                type, plan.target.version, packetID: packetID, reasonCode: .success, to: destination
-            )
+    private func acknowledge(_ type: PacketType, _ packetID: UInt16) {
+        let version = plan.target.version
+        state.pointee.responses.append(count: 4) {
+            _ = AckEncoding.write(type, version, packetID: packetID, reasonCode: .success, to: $0)
         }
+    }
+
+    private func sendResponses(_ client: UnsafeMutablePointer<LoadClient>) {
+        let bytes = state.pointee.responses.bytes
+        guard let start = bytes.baseAddress, bytes.count > 0 else { return }
+        emit(client, bytes.count) { $0.copyMemory(from: start, byteCount: bytes.count) }
+        state.pointee.responses.removeAll()
     }
 
     // MARK: Acknowledgements
@@ -163,7 +168,7 @@ extension LoadWorker {
                 packet.packetID, wasReleased: type == .pubcomp)
         }
         switch step {
-        case .released: acknowledge(client, .pubrel, packet.packetID)
+        case .released: acknowledge(.pubrel, packet.packetID)
         case .unknown: state.pointee.counters.protocolErrors += 1
         case .done(let intended):
             state.pointee.counters.acknowledged += 1

@@ -8,7 +8,10 @@ import MQTT
 /// A PUBLISH is acknowledged at once and copied unchanged, with its QoS and packet identifier.
 /// Consecutive packets with the same topic are copied together.
 final class ForwarderHandler: LoopHandler {
-    private unowned let loop: EventLoop
+    /// The loop owns this handler and outlives it.
+    private unowned(unsafe) let loop: EventLoop
+    /// The PUBACKs for the input that is being handled.
+    private var acknowledgements = ByteWriter(capacity: 4096)
     private var routes = ForwarderRoutes()
 
     /// A client with more unsent bytes than this is disconnected.
@@ -39,7 +42,11 @@ final class ForwarderHandler: LoopHandler {
         let span = RawSpan(_unsafeBytes: input)
         var batch = Batch()
         var offset = 0
-        defer { forward(batch, input) }
+        defer {
+            forward(batch, input)
+            loop.append(connection, acknowledgements.bytes)
+            acknowledgements.removeAll()
+        }
         while true {
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: .max) {
             case .needMore:
@@ -50,7 +57,7 @@ final class ForwarderHandler: LoopHandler {
                 let packet = offset..<offset + header.totalSize
                 let isValid =
                     header.type == .publish
-                    ? publish(connection, packet, input, &batch)
+                    ? publish(packet, input, &batch)
                     : header.type == .puback || respond(connection, header, span)
                 guard isValid else { return refuse(connection, input) }
                 offset = packet.upperBound
@@ -71,8 +78,7 @@ final class ForwarderHandler: LoopHandler {
     /// Acknowledges a PUBLISH and adds it to the batch. Returns false if it is malformed or QoS 2.
     @inline(__always)
     private func publish(
-        _ connection: ConnectionID, _ packet: Range<Int>, _ input: UnsafeRawBufferPointer,
-        _ batch: inout Batch
+        _ packet: Range<Int>, _ input: UnsafeRawBufferPointer, _ batch: inout Batch
     ) -> Bool {
         let qos = Int(input[packet.lowerBound] >> 1 & 3)
         var body = packet.lowerBound + 2
@@ -83,10 +89,8 @@ final class ForwarderHandler: LoopHandler {
         let topic = body + 2..<body + 2 + (Int(input[body]) << 8 | Int(input[body + 1]))
         guard topic.upperBound + 2 * qos <= packet.upperBound else { return false }
         if qos == 1 {
-            let puback: (UInt8, UInt8, UInt8, UInt8) = (
-                0x40, 2, input[topic.upperBound], input[topic.upperBound + 1]
-            )
-            withUnsafeBytes(of: puback) { loop.append(connection, $0) }
+            let id = UInt32(input[topic.upperBound]) << 8 | UInt32(input[topic.upperBound + 1])
+            acknowledgements.append(bigEndian: 0x4002_0000 | id)
         }
         if batch.packets.upperBound == packet.lowerBound, batch.topic.count == topic.count,
             memcmp(start + batch.topic.lowerBound, start + topic.lowerBound, topic.count) == 0

@@ -4,6 +4,11 @@ import Histogram
 /// one hour. A recorded value is therefore accurate to 0.1 %. `record` does not allocate.
 package struct LatencyHistogram: Sendable {
     private var histogram: Histogram<UInt64>
+    /// The latest value, and how often it was recorded in a row. These are not in `histogram` yet.
+    /// Messages that are sent and received together have equal latencies, so this saves most of
+    /// the work at saturation.
+    private var latest: UInt64 = 0
+    private var latestCount: UInt64 = 0
     private static let nanosecondsMax: UInt64 = 3_600_000_000_000
 
     package init(_ digits: SignificantDigits = .three) {
@@ -12,24 +17,45 @@ package struct LatencyHistogram: Sendable {
             numberOfSignificantValueDigits: digits)
     }
 
+    @inline(__always)
     package mutating func record(_ nanoseconds: UInt64) {
-        _ = histogram.record(min(nanoseconds, Self.nanosecondsMax))
+        if nanoseconds != latest {
+            flush()
+            latest = nanoseconds
+        }
+        latestCount &+= 1
+    }
+
+    private mutating func flush() {
+        guard latestCount > 0 else { return }
+        _ = histogram.record(min(latest, Self.nanosecondsMax), count: latestCount)
+        latestCount = 0
+    }
+
+    /// All recorded values.
+    private var flushed: Histogram<UInt64> {
+        var copy = self
+        copy.flush()
+        return copy.histogram
     }
 
     package mutating func add(_ other: LatencyHistogram) {
         guard other.count > 0 else { return }
-        histogram.add(other.histogram)
+        histogram.add(other.flushed)
     }
 
-    package mutating func reset() { histogram.reset() }
+    package mutating func reset() {
+        histogram.reset()
+        latestCount = 0
+    }
 
-    package var count: Int { Int(histogram.totalCount) }
+    package var count: Int { Int(histogram.totalCount + latestCount) }
     /// Microseconds.
-    package var mean: Double { count > 0 ? histogram.mean / 1_000 : 0 }
-    package var max: Double { count > 0 ? Double(histogram.max) / 1_000 : 0 }
+    package var mean: Double { count > 0 ? flushed.mean / 1_000 : 0 }
+    package var max: Double { count > 0 ? Double(flushed.max) / 1_000 : 0 }
 
     /// The latency in microseconds at a percentile between 0 and 100.
     package func value(at percentile: Double) -> Double {
-        count > 0 ? Double(histogram.valueAtPercentile(percentile)) / 1_000 : 0
+        count > 0 ? Double(flushed.valueAtPercentile(percentile)) / 1_000 : 0
     }
 }

@@ -18,7 +18,9 @@ final class LoadWorker: LoopHandler {
     let plan: LoadPlan
     let exchange: LoadExchange
     let number: Int
-    unowned let loop: EventLoop
+    /// The loop owns this handler and outlives it. A checked reference would cost atomic operations
+    /// for every message.
+    unowned(unsafe) let loop: EventLoop
     let state: UnsafeMutablePointer<WorkerState>
     let groups: UnsafeMutablePointer<GroupState>
     let clients: UnsafeMutablePointer<LoadClient>

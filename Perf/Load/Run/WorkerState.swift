@@ -8,6 +8,8 @@ struct WorkerState: ~Copyable {
     var random: SeededRandom
     /// A buffer for encoding packets that have no template.
     var scratch = ByteWriter(capacity: 4096)
+    /// The acknowledgements for the input that is being handled. They are sent together.
+    var responses = ByteWriter(capacity: 4096)
     var latency = LatencyHistogram()
     /// Latencies since the last sample.
     var interval = LatencyHistogram(.two)
