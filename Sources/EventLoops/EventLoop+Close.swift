@@ -106,7 +106,7 @@ extension EventLoop {
         if record.pointee.flags.contains(.reported) {
             tearDown(id.index)
         } else {
-            beginClose(id.index, .timeout, flush: false)
+            beginClose(id.index, timeoutReason(id), flush: false)
         }
     }
 

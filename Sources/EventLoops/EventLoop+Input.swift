@@ -395,7 +395,7 @@ extension EventLoop {
     }
 
     /// Delivers the buffered input directly from its block.
-    private func deliverPending(_ index: Int32) {
+    func deliverPending(_ index: Int32) {
         let record = table[index]
         let consumed = ingest(
             index,

@@ -28,7 +28,8 @@ struct Arrival {
     /// Replaced by the address in the PROXY header, once that has been read.
     var peer: PeerAddress
     var local: PeerAddress
-    let takenAt: Instant
+    /// When the socket was accepted, plus the time that its TLS handshake waited to start.
+    var takenAt: Instant
 }
 
 extension EventLoop {

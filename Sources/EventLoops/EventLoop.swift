@@ -6,7 +6,8 @@ import CLinux
 ///
 /// ```
 ///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
-///          -> timers -> closed connections -> turnEnding -> push mail -> flush dirty sockets
+///          -> timers -> TLS handshakes -> closed connections -> turnEnding -> push mail
+///          -> flush dirty sockets
 /// ```
 /// The loop is confined to the thread that created it, and calls its handler only on that thread.
 /// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
@@ -54,6 +55,8 @@ package final class EventLoop {
     let fabric: MailFabric
     let poller: Poller
     let tls: TLSEngine
+    /// Behind a pointer for the same reason as `state`.
+    let handshakes: UnsafeMutablePointer<HandshakeSchedule>
     /// The loop's own read buffer (epoll).
     let readBuffer: UnsafeMutableRawPointer
     /// All mutable state. It is behind a pointer because the runtime exclusivity checks on a
@@ -85,6 +88,9 @@ package final class EventLoop {
         handle = fabric.handles[Int(worker.rawValue)]
         let own = bound.map { $0.listener(forCopy: Int(worker.rawValue)) }
         tls = TLSEngine(options.tls)
+        handshakes = .allocate(capacity: 1)
+        handshakes.initialize(
+            to: HandshakeSchedule(queue: HandshakeQueue(waitingMax: options.tls.waitingMax)))
         readBuffer = .allocate(byteCount: options.readSize, alignment: 16)
         state = .allocate(capacity: 1)
         state.initialize(
@@ -99,6 +105,8 @@ package final class EventLoop {
     }
 
     deinit {
+        handshakes.deinitialize(count: 1)
+        handshakes.deallocate()
         readBuffer.deallocate()
         state.deinitialize(count: 1)
         state.deallocate()
@@ -158,6 +166,7 @@ package final class EventLoop {
         handleEvents()
         if !ready.isEmpty { handleReady() }
         fireTimers()
+        if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
         handler?.turnEnding()
         if !state.pointee.pausing.isEmpty { cancelReceives() }

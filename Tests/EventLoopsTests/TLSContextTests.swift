@@ -49,6 +49,7 @@ struct TLSContextTests {
             ("is encrypted", fault { $0.certificates[0].key = sealed }),
             ("needs a certificate", fault { $0.certificates = [] }),
             ("no known cipher", fault { $0.ciphers = "NONSENSE" }),
+            ("key exchange group", fault { $0.groups = "P-256:NONSENSE" }),
             ("unknown cipher suite", fault { $0.cipherSuites = "NONSENSE" }),
             ("1 to 255 bytes", fault { $0.protocols = [""] }),
             ("no CA is configured", fault { $0.clientCertificates = .required }),
@@ -93,7 +94,8 @@ struct TLSContextTests {
         "a ticket resumes on another loop and under a reloaded context",
         arguments: TLSVersion.allCases)
     func resumption(version: TLSVersion) throws {
-        let keys = TLSTicketKeys()
+        let secrets = TLSTicketSecrets()
+        let keys = TLSTicketKeys(secrets)
         let first = try load(keys: keys) { _ in }
         var options = TLSClientOptions(authorities: authority.certificate)
         options.maximumVersion = version
@@ -112,10 +114,10 @@ struct TLSContextTests {
         }
         #expect(try resumes(first))
         #expect(try resumes(load(keys: keys) { _ in }))
-        keys.rotate()
+        secrets.rotate()
         #expect(try resumes(first))
-        keys.rotate()
-        keys.rotate()
+        secrets.rotate()
+        secrets.rotate()
         #expect(try !resumes(first))
         #expect(try !resumes(load { _ in }))
     }

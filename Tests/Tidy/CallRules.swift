@@ -20,7 +20,7 @@ enum CallRules {
     static let lockHolders = [
         "Sources/Base/Diagnostics/Log", "Sources/Base/Threads/", "Sources/Policy/Shell/",
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
-        "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketKeys",
+        "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
         "Sources/Broker/Shell/AuthDispatcher", "Sources/Broker/Shell/NodeHandle",
         "Sources/Broker/Shell/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",

@@ -17,6 +17,8 @@ package final class CertificateStore {
     }
 
     private var entries: [Entry] = []
+    /// The secrets of all listeners' session tickets.
+    let ticketSecrets = TLSTicketSecrets()
     private var expiries: [TLSContext.Expiry] = []
     /// Warnings for the operator about the certificates currently in use.
     package private(set) var warnings: [String] = []
@@ -24,7 +26,7 @@ package final class CertificateStore {
     /// Loads the files of every TLS listener.
     package init(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         for listener in listeners where listener.usesTLS {
-            let ticketKeys = TLSTicketKeys()
+            let ticketKeys = TLSTicketKeys(ticketSecrets, listener: listener.name)
             let context = try TLSContext.server(
                 TLSServerOptions(listener), ticketKeys: ticketKeys)
             warnings += context.warnings
@@ -66,8 +68,8 @@ package final class CertificateStore {
         }
     }
 
-    /// Reloads the files. Only a listener's files and ciphers are updated; its other options, and
-    /// new listeners, require a restart.
+    /// Reloads the files. Only a listener's files, ciphers and groups are updated; its other
+    /// options, and new listeners, require a restart.
     package func reload(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         var fresh: [TLSContext] = []
         var changed = entries
@@ -82,6 +84,7 @@ package final class CertificateStore {
                 changed[index].listener.keyPasswordFile = said.keyPasswordFile
                 changed[index].listener.ciphers = said.ciphers
                 changed[index].listener.cipherSuites = said.cipherSuites
+                changed[index].listener.groups = said.groups
             }
             fresh.append(
                 try TLSContext.server(

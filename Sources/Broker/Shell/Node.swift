@@ -37,6 +37,8 @@ package struct NodeOptions: Sendable {
     package var epoch = LivenessEpoch(1)
     package var loops = LoopOptions()
     package var listeners: [Listener] = []
+    /// The secrets of TLS session tickets; nil if no listener uses TLS.
+    var ticketSecrets: TLSTicketSecrets?
     /// The view that this node's replica of `system` keeps up to date.
     package var configurationStore = ConfigurationStore()
     package var tenants: TenantStore {

@@ -41,6 +41,7 @@ extension NodeOptions {
             measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
         }
         listeners = served.map { Listener($0, tls: certificates.context(of: $0.name)) }
+        ticketSecrets = certificates.isEmpty ? nil : certificates.ticketSecrets
         configurationStore = access.store
         authenticator = access
         authoriser = access
@@ -152,6 +153,7 @@ extension TLSServerOptions {
         ciphers = listener.ciphers.isEmpty ? nil : listener.ciphers.joined(separator: ":")
         cipherSuites =
             listener.cipherSuites.isEmpty ? nil : listener.cipherSuites.joined(separator: ":")
+        groups = listener.groups.isEmpty ? nil : listener.groups.joined(separator: ":")
         handshakesMax = listener.handshakes
     }
 

@@ -23,6 +23,7 @@ extension WorkerShell: LinkOwner {
             worker.peerChanged(node, to: epoch)
             worker.cluster.membership.recordLink(to: node, epoch)
             worker.sendNodeRegistry(to: node)
+            sendTicketSecrets(to: node, includingOthers: true)
         case .ended(let node, let epoch):
             // Discard the mail that was waiting for room, because it was addressed to the process
             // that has stopped.

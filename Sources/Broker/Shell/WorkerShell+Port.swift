@@ -142,6 +142,9 @@ extension WorkerShell {
         snapshot[.mailDeferred] = counters.mailDeferred
         snapshot[.acceptPauses] = counters.acceptPauses
         snapshot[.connectionsRefused] = counters.refused
+        snapshot[.tlsHandshakes] = UInt64(loop.tlsCounters.handshakes)
+        snapshot[.tlsResumptions] = UInt64(loop.tlsCounters.resumed)
+        snapshot[.tlsHandshakesWaiting] = UInt64(loop.waitingHandshakeCount)
         snapshot[.bufferShortages] = counters.bufferShortages
         snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
         snapshot[.poolBytesKept] = UInt64(clamping: counters.poolKept)

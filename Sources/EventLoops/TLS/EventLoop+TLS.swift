@@ -42,6 +42,7 @@ extension EventLoop {
     func ingestSealed(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
         let record = table[index]
         let slot = record.pointee.stageSlot
+        if record.pointee.stage == .handshake, defersHandshake(index, bytes) { return 0 }
         let event = tls.receive(slot, bytes)
         if queueEngineOutput(record) { markDirtyUnlessSending(record, table.id(of: index)) }
         switch event {
@@ -194,6 +195,7 @@ extension EventLoop {
     }
 
     func endSession(_ index: Int32) {
+        if table[index].pointee.stage == .handshake { leaveHandshakeQueue(index) }
         tls.close(table[index].pointee.stageSlot)
     }
 

@@ -112,20 +112,43 @@ package final class TLSEngine {
     private func start(_ slot: Int32) -> Bool {
         let session = sessions[pointer: slot]
         let context = session.pointee.context._withUnsafeGuaranteedRef { $0 }
-        let most =
-            limits.handshakesMax
-            + (context.sharedKeys == nil ? 0 : limits.sharedKeyHandshakesMax)
-        let listener = Self.limitedListener(of: context)
-        let ownCount = listener.flatMap { listenerHandshakes[$0] } ?? 0
-        guard counters.handshaking < most, ownCount < context.handshakesMax ?? .max,
-            let ssl = apus_tls_session(context.contexts[0], pipe)
-        else { return false }
+        guard canStart(slot), let ssl = apus_tls_session(context.contexts[0], pipe) else {
+            return false
+        }
         if context.isServer { SSL_set_accept_state(ssl) } else { SSL_set_connect_state(ssl) }
         session.pointee.ssl = ssl
         session.pointee.phase = .handshaking
         counters.handshaking += 1
-        if let listener { listenerHandshakes[listener] = ownCount + 1 }
+        if let listener = Self.limitedListener(of: context) {
+            listenerHandshakes[listener, default: 0] += 1
+        }
         return true
+    }
+
+    /// Whether the limits on concurrent handshakes allow this session to start.
+    func canStart(_ slot: Int32) -> Bool {
+        let context = sessions[pointer: slot].pointee.context.takeUnretainedValue()
+        let most =
+            limits.handshakesMax
+            + (context.sharedKeys == nil ? 0 : limits.sharedKeyHandshakesMax)
+        let ownCount = Self.limitedListener(of: context).flatMap { listenerHandshakes[$0] } ?? 0
+        return counters.handshaking < most && ownCount < context.handshakesMax ?? .max
+    }
+
+    func hasStarted(_ slot: Int32) -> Bool { sessions[pointer: slot].pointee.phase != .silent }
+
+    /// Whether the session's handshake goes through the loop's queue. Outgoing connections and
+    /// links from other nodes do not wait behind clients.
+    func isScheduled(_ slot: Int32) -> Bool {
+        let context = sessions[pointer: slot].pointee.context.takeUnretainedValue()
+        return context.isServer && context.sharedKeys == nil
+    }
+
+    /// Whether `receive` would find a record to process in the connection's unconsumed input.
+    func hasWholeRecord(_ slot: Int32, _ buffer: UnsafeRawBufferPointer) -> Bool {
+        let rawStart = sessions[pointer: slot].pointee.window.rawStart
+        return rawStart < buffer.count
+            && Self.wholeRecords(UnsafeRawBufferPointer(rebasing: buffer[rawStart...])) > 0
     }
 
     private static func limitedListener(of context: TLSContext) -> ObjectIdentifier? {
@@ -243,7 +266,11 @@ package final class TLSEngine {
             leaveHandshake(slot)
             session.pointee.phase = .established
             counters.handshakes += 1
-            if SSL_session_reused(session.pointee.ssl) == 1 { counters.resumed += 1 }
+            // OpenSSL also reports a handshake with a pre-shared key as resumed.
+            let usesSharedKey = session.pointee.context.takeUnretainedValue().sharedKeys != nil
+            if !usesSharedKey, SSL_session_reused(session.pointee.ssl) == 1 {
+                counters.resumed += 1
+            }
             return .established
         }
         if SSL_get_error(session.pointee.ssl, result) == SSL_ERROR_WANT_READ { return .none }

@@ -28,8 +28,13 @@ package struct TLSNegotiatedParameters: Equatable, Sendable {
 
 /// The TLS limits of one loop.
 package struct TLSLimits: Sendable {
-    /// The maximum number of concurrent handshakes. Further handshakes are rejected.
+    /// The maximum number of concurrent handshakes. Further incoming ones wait in the loop's
+    /// queue, and further outgoing ones fail.
     package var handshakesMax = 1024
+    /// The maximum number of a listener's handshakes that wait to start. Further ones are rejected.
+    package var waitingMax = 32_768
+    /// How long a handshake may wait to start.
+    package var waitTimeMax = Duration.seconds(60)
     /// Additional concurrent handshakes allowed for pre-shared keys, so that a flood of clients
     /// cannot lock out other nodes.
     package var sharedKeyHandshakesMax = 256

@@ -29,6 +29,7 @@ struct TLSLoader {
         for group in group(identities) {
             let context = try make(TLS_server_method(), options.minimumVersion)
             try setCiphers(context, options)
+            try TLSGroups.install(options.groups, in: context)
             for index in group { try identities[index].install(in: context) }
             trust?.install(in: context)
             setLimits(context, options)
@@ -110,6 +111,7 @@ struct TLSLoader {
         apus_tls_set_chain_bytes_max(context, options.chainBytesMax)
         // One ticket is enough for a device. By default, OpenSSL sends two.
         SSL_CTX_set_num_tickets(context, 1)
+        SSL_CTX_set_timeout(context, Int(TLSTicketSecrets.ticketLifetime.components.seconds))
     }
 
     // MARK: Clients

@@ -38,6 +38,8 @@ package struct TLSServerOptions: Hashable, Sendable {
     package var ciphers: String?
     /// OpenSSL's cipher suites for TLS 1.3; nil for its default.
     package var cipherSuites: String?
+    /// OpenSSL's list of key exchange groups; nil for the default of `TLSGroups`.
+    package var groups: String?
     /// The application protocols (ALPN) in order of preference. A client that offers only other
     /// protocols is rejected. A client that offers none is accepted. If the list is empty, the
     /// extension is ignored.

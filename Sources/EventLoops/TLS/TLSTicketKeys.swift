@@ -1,72 +1,18 @@
 import Base
 import COpenSSL
 
-/// The keys that encrypt session tickets. They are shared by all loops, so that a client can resume
-/// on any loop, and they carry over to the new context on a reload.
+/// The keys that encrypt one listener's session tickets. They are shared by all loops, so that a
+/// client can resume on any loop, and they carry over to the new context on a reload.
 ///
-/// ```
-///   current (encrypts, decrypts) -> previous (decrypts) -> oldest (decrypts) -> discarded
-/// ```
-/// The keys are rotated on the first use after `period`, which limits how long a stolen key is
-/// useful. The lock is taken briefly during handshakes, and never on the data path.
+/// The keys are derived from the node's secrets and the listener's name. A ticket is therefore
+/// valid only on listeners of the same name, on every node that has the secret.
 package final class TLSTicketKeys: Sendable {
-    /// The number of keys that can still decrypt tickets.
-    private static let keysMax = 3
+    private let secrets: TLSTicketSecrets
+    private let listener: [UInt8]
 
-    struct Key {
-        let name: [UInt8]
-        let cipher: [UInt8]
-        let mac: [UInt8]
-
-        init() {
-            name = SecureRandom.bytes(16)
-            cipher = SecureRandom.bytes(32)
-            mac = SecureRandom.bytes(32)
-        }
-    }
-
-    private struct State {
-        /// The current key comes first.
-        var keys: [Key]
-        var rotatedAt: Instant
-    }
-
-    private let state: Guarded<State>
-    private let period: Duration
-
-    /// Creates keys that are rotated after each `period` of use.
-    package init(period: Duration = .seconds(8 * 3600)) {
-        self.period = period
-        state = Guarded(State(keys: [Key()], rotatedAt: System.now))
-    }
-
-    /// Generates a new current key and discards the oldest.
-    package func rotate() {
-        state.withLock { Self.rotate(&$0, System.now) }
-    }
-
-    private static func rotate(_ state: inout State, _ now: Instant) {
-        state.keys = Array(([Key()] + state.keys).prefix(keysMax))
-        state.rotatedAt = now
-    }
-
-    /// The key that encrypts new tickets.
-    var current: Key {
-        state.withLock { state in
-            let now = System.now
-            if now - state.rotatedAt >= period { Self.rotate(&state, now) }
-            return state.keys[0]
-        }
-    }
-
-    /// Returns the key with this name, and whether it is the current key.
-    func find(_ name: UnsafeBufferPointer<UInt8>) -> (key: Key, isCurrent: Bool)? {
-        state.withLock { state in
-            guard let index = state.keys.firstIndex(where: { $0.name.elementsEqual(name) }) else {
-                return nil
-            }
-            return (state.keys[index], index == 0)
-        }
+    package init(_ secrets: TLSTicketSecrets = TLSTicketSecrets(), listener: String = "") {
+        self.secrets = secrets
+        self.listener = Array(listener.utf8)
     }
 
     /// Implements OpenSSL's ticket key callback by setting up the cipher and MAC for a ticket.
@@ -76,19 +22,27 @@ package final class TLSTicketKeys: Sendable {
         name: UnsafeMutablePointer<UInt8>, vector: UnsafeMutablePointer<UInt8>,
         cipher: OpaquePointer, mac: OpaquePointer, seals: Bool
     ) -> Int32 {
+        let nameBytes = UnsafeMutableBufferPointer(
+            start: name, count: TLSTicketSecrets.Secret.nameByteCount)
+        guard
+            let (secret, isCurrent) = seals
+                ? (secrets.current, true) : secrets.find(Array(nameBytes))
+        else { return 0 }
         if seals {
-            let key = current
-            for (index, byte) in key.name.enumerated() { name[index] = byte }
-            guard RAND_bytes(vector, 16) == 1,
-                EVP_EncryptInit_ex(cipher, EVP_aes_256_cbc(), nil, key.cipher, vector) == 1,
-                apus_tls_start_mac(mac, key.mac, key.mac.count) == 1
-            else { return -1 }
-            return 1
+            _ = nameBytes.update(fromContentsOf: secret.name)
+            guard RAND_bytes(vector, 16) == 1 else { return -1 }
         }
-        guard let found = find(UnsafeBufferPointer(start: name, count: 16)) else { return 0 }
-        guard EVP_DecryptInit_ex(cipher, EVP_aes_256_cbc(), nil, found.key.cipher, vector) == 1,
-            apus_tls_start_mac(mac, found.key.mac, found.key.mac.count) == 1
+        let cipherKey = derive("cipher", from: secret)
+        let macKey = derive("mac", from: secret)
+        guard
+            EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), nil, cipherKey, vector, seals ? 1 : 0)
+                == 1,
+            apus_tls_start_mac(mac, macKey, macKey.count) == 1
         else { return -1 }
-        return found.isCurrent ? 1 : 2
+        return isCurrent ? 1 : 2
+    }
+
+    private func derive(_ purpose: String, from secret: TLSTicketSecrets.Secret) -> [UInt8] {
+        KeyedDigest.hmacSHA256(key: secret.bytes, Array(purpose.utf8) + [0] + listener)
     }
 }

@@ -151,6 +151,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Cluster loop to cluster loop: the sender's gossip address.
     case gossipAddress = 63
 
+    /// Between the first workers of two nodes: see `TLSTicketSecrets`.
+    case ticketSecrets = 139
+
     /// Recovery of ranges that have lost their majority: see `RecoveryMessage`.
     case recovery = 69
 

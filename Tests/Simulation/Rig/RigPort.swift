@@ -193,6 +193,7 @@ package final class RigPort: WorkerPort {
     package func nodeWasFenced() { isNodeFenced = true }
     package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {}
     package func nodeMoved(_ moved: MovedNode) {}
+    package func ticketSecretsReceived(_ encoded: RawSpan) {}
 
     package func permissions(for client: ClientIdentity) -> Permissions {
         authoriser?.permissions(for: client) ?? .everything

@@ -40,6 +40,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case rocksErrors
     // The node.
     case loops, memoryUsed, memoryLimit, queuedBytes
+    // TLS.
+    case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -327,6 +329,15 @@ package enum MetricTable {
         MetricDescriptor(
             .acceptPauses, "accept_pauses", .counter,
             "Times that accepting paused because no file descriptor was available."),
+        MetricDescriptor(
+            .tlsHandshakes, "tls_handshakes", .counter,
+            "Completed TLS handshakes of MQTT listeners and worker links."),
+        MetricDescriptor(
+            .tlsResumptions, "tls_resumptions", .counter,
+            "TLS handshakes in which a client resumed a session with a ticket."),
+        MetricDescriptor(
+            .tlsHandshakesWaiting, "tls_handshakes_waiting", .gauge,
+            "Clients that wait for their TLS handshake to start."),
         MetricDescriptor(
             .connectionsRefused, "connections_refused", .counter,
             "Connections refused because a loop was full."),

@@ -44,6 +44,7 @@ extension Worker {
         case .cacheInvalidation: receiveCacheInvalidation(body, from: sender)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .nodeMoved: receiveMove(body)
+        case .ticketSecrets: port.ticketSecretsReceived(body)
         case .homeMove: receiveHomeMove(body, from: sender)
         case .recovery: receiveRecovery(body, from: sender)
         case .ownerResyncRequest: announceOwners(body)

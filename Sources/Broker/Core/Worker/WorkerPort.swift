@@ -52,6 +52,8 @@ package protocol WorkerPort: AnyObject {
     /// Reports that a node has completed a handshake from a new address, which the node registry
     /// may not list yet.
     func nodeMoved(_ moved: MovedNode)
+    /// Passes on the secrets of TLS session tickets that another node has sent.
+    func ticketSecretsReceived(_ encoded: RawSpan)
     /// Returns a client's permissions.
     func permissions(for client: ClientIdentity) -> Permissions
     /// Increases when the access rules change.

@@ -216,6 +216,7 @@ package final class InboxMachine: RangeMachine {
                 .routePatch, .routePatchApplied, .inboxPush, .outboxReady, .ownerEvict,
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,
+                .ticketSecrets,
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .loadUpdate, .loadRelay, .balancerDecision,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:

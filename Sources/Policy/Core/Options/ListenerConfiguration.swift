@@ -70,6 +70,7 @@ package struct ListenerConfiguration: Equatable, Sendable {
     // If empty, OpenSSL's defaults apply.
     package var ciphers: [String] = []
     package var cipherSuites: [String] = []
+    package var groups: [String] = []
     package var clientCertificate = ClientCertificate.none
     package var authorities = ""
     package var revocationLists: [String] = []

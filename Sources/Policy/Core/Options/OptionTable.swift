@@ -316,6 +316,10 @@ package enum OptionTable {
             "cipherSuites", \.cipherSuites, "names such as TLS_AES_128_GCM_SHA256", .reload,
             "Cipher suites for TLS 1.3, in order of preference. Defaults to OpenSSL's list.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+        .list(
+            "groups", \.groups, "names such as X25519 and P-256", .reload,
+            "Key exchange groups, in order of preference. Defaults to OpenSSL's list without the "
+                + "finite-field groups.", print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .choice(
             "clientCertificate", \.clientCertificate, .restart,
             "Whether clients must present a certificate (mutual TLS)."),
@@ -330,7 +334,7 @@ package enum OptionTable {
         .choice("minimumTLS", \.minimumTLS, .restart, "The oldest TLS version that is accepted."),
         .integer(
             "handshakes", \.handshakes, 1...1_000_000, .restart,
-            "Maximum number of concurrent TLS handshakes per loop. Further connections are "
-                + "refused."),
+            "Maximum number of concurrent TLS handshakes per loop. Further clients wait in a "
+                + "queue."),
     ]
 }
