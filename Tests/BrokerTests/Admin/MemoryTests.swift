@@ -50,6 +50,21 @@ struct MemoryTests {
         return sums
     }
 
+    @Test("a persistent session frees what only CONNECT needs, and DISCONNECT can still end it")
+    func persistent() throws {
+        let stage = try RigStage(workers: 1)
+        let client = RigClient(stage.rig, "pump-7")
+        client.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
+        stage.settle([client]) { client.isConnected }
+        #expect(memory(RigAdminClient(stage.rig), workers: 1)[.memoryColdStates] == 0)
+        // DISCONNECT with a Session Expiry Interval of 0.
+        client.sendRaw([0xE0, 7, 0, 5, 0x11, 0, 0, 0, 0])
+        stage.pass([client], turns: 60)
+        client.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
+        stage.settle([client]) { client.isConnected }
+        #expect(client.connack?.sessionPresent == false)
+    }
+
     @Test("the memory of a thousand sessions is reported per component and released on disconnect")
     func comeAndGo() throws {
         let stage = try RigStage(workers: 2)

@@ -153,7 +153,9 @@ extension AdminHandler {
     private func fillMemory(_ snapshot: inout MetricsSnapshot) {
         snapshot[.memorySessions] = UInt64(worker.sessions.byteCount)
         snapshot[.memoryNames] = UInt64(clamping: worker.sessions.nameBytes)
-        snapshot[.memoryColdStates] = UInt64(clamping: worker.sessions.coldStateBytes)
+        snapshot[.memoryColdStates] =
+            UInt64(clamping: worker.sessions.coldStateBytes)
+            + worker.metrics.storedLive * UInt64(StoredState.byteCount)
         snapshot[.memoryTimers] = UInt64(worker.timers.byteCount)
         snapshot[.memorySubscriptions] = UInt64(worker.filters.byteCount)
         snapshot[.memoryRouteCache] = UInt64(worker.routing.cacheBytes)

@@ -14,7 +14,7 @@ extension Worker {
     /// Whether PUBREC waits for the outcome. Under a drop policy the outcome does not affect the
     /// publisher, so PUBREC is sent as soon as the outbox put completes.
     func awaitsOutcomes(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.cold?.stored?.limits.policy == .backpressure
+        session.pointee.stored?.limits.policy == .backpressure
     }
 
     /// Waits for the outcome of a publish that the outbox stores under `sequence` (0 if the
@@ -22,7 +22,7 @@ extension Worker {
     func awaitOutcome(
         serial: UInt32, sequence: UInt64, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         stored.outcomes.add(serial: serial, sequence: sequence)
         if sequence == 0 { queryOutcome(session, index) }
         scheduleOutcomeTimer(stored, session, index)
@@ -53,7 +53,7 @@ extension Worker {
     }
 
     func outcomeTimerFired(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         stored.outcomes.hasTimer = false
         if stored.outcomes.oldestSerial == stored.outcomes.oldestAtTimer {
             queryOutcome(session, index)
@@ -64,7 +64,7 @@ extension Worker {
     /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
     /// publish could be acknowledged first.
     func queryOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryInFlight,
+        guard let stored = session.pointee.stored, !stored.outcomes.isQueryInFlight,
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
@@ -78,7 +78,7 @@ extension Worker {
         _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         stored.outcomes.isQueryInFlight = false
         guard let outcome else { return }
         guard outcome.state != .pending else {
@@ -97,7 +97,7 @@ extension Worker {
         // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
         withSession(sessionRef(ofToken: token)) { session, index in
-            guard let stored = session.pointee.cold?.stored,
+            guard let stored = session.pointee.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }
             complete(serial, outcome, session, index)

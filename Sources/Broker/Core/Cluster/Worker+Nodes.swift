@@ -136,7 +136,7 @@ extension Worker {
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
-            session.pointee.cold?.stored?.leader = wanted.leader
+            session.pointee.stored?.leader = wanted.leader
             tell(.inboxCredit) { credit.encode(into: &$0) }
         }
     }

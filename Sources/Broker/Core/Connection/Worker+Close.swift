@@ -79,9 +79,9 @@ extension Worker {
             }
             // Ignore the interval if the session is transient. A tenant may force all of its
             // sessions to end with their connection.
-            if let cold = session.pointee.cold, cold.expirySeconds > 0 {
+            if session.pointee.flags.contains(.hasExpiry) {
                 let settings = tenants[session.pointee.tenant].pointee.settings
-                cold.expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
+                coldState(session).expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
             }
         }
         disconnectByClient(packet, session, index)
@@ -197,7 +197,7 @@ extension Worker {
     /// their state from before the disconnect.
     private func detach(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let name = sessionName(session)
-        let stored = session.pointee.cold?.stored
+        let stored = session.pointee.stored
         if let stored, !stored.acknowledgements.isEmpty {
             let command = AcknowledgeCommand(
                 tenant: name.tenant,

@@ -264,6 +264,7 @@ extension Worker {
         dropDeniedWill(session)
         cold.authenticationMethod = packet.properties.authenticationMethod
         let isStored = cold.expirySeconds > 0
+        if isStored { session.pointee.flags.insert(.hasExpiry) }
         session.pointee.agreed.clientReceiveMaximum = packet.properties.receiveMaximum
         session.pointee.agreed.asksForExpiry = packet.properties.sessionExpiryInterval > 0
         session.pointee.windows = InflightWindows(

@@ -61,6 +61,9 @@ final class StoredState {
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 
+    /// The allocated size of one instance, excluding the memory that its fields refer to.
+    static let byteCount = 336
+
     init(_ result: AttachResult, limits: QueueLimits) {
         incarnation = result.incarnation
         depthEstimate = QueueDepthEstimate(

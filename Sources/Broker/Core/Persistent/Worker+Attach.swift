@@ -78,7 +78,7 @@ extension Worker {
         releaseReservedSession(session)
         guard let cold = session.pointee.cold else { return }
         if result.isStored {
-            cold.stored = StoredState(result, limits: cold.queueLimits)
+            cold.queueState = StoredState(result, limits: cold.queueLimits)
         }
         if result.isStored, !session.pointee.windows.isStored {
             // The client set no expiry interval, but a persistent session exists. It is resumed
@@ -90,7 +90,7 @@ extension Worker {
         for packetID in result.inboundPacketIDs {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
-        cold.stored?.resumedIDs = Set(result.inboundPacketIDs)
+        cold.queueState?.resumedIDs = Set(result.inboundPacketIDs)
         if result.isSessionPresent { checkResumedDeliveries(session) }
         finishConnect(session, index, sessionPresent: result.isSessionPresent)
         guard result.isStored, session.pointee.phase == .live else { return }

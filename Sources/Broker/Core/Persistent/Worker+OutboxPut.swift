@@ -73,7 +73,7 @@ extension Worker {
     func releaseStored(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        session.pointee.cold?.stored?.resumedIDs.remove(packetID)
+        session.pointee.stored?.resumedIDs.remove(packetID)
         let operation = Operation.pubrel(ref(session, index), packetID: packetID)
         if !proposeRelease(packetID, operation, session) {
             released(packetID, isDone: false, session, index)
@@ -110,7 +110,7 @@ extension Worker {
     func settleResumed(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
-        guard let stored = session.pointee.cold?.stored,
+        guard let stored = session.pointee.stored,
             stored.resumedIDs.remove(packet.packetID) != nil
         else { return true }
         if packet.qos == .exactlyOnce {
@@ -130,7 +130,7 @@ extension Worker {
     /// not count against the MQTT 5.0 Receive Maximum, which starts afresh with each connection.
     func resumedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
         guard !session.pointee.windows.pausesAtLimit else { return 0 }
-        return session.pointee.cold?.stored?.resumedIDs.count ?? 0
+        return session.pointee.stored?.resumedIDs.count ?? 0
     }
 
     /// Disconnects the client, because the packet ID may still be stored and the next message with

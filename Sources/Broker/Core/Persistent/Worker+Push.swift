@@ -26,7 +26,7 @@ extension Worker {
     func credit(
         _ session: UnsafeMutablePointer<Session>, restarts: Bool
     ) -> CreditMessage? {
-        guard session.pointee.windows.isStored, let stored = session.pointee.cold?.stored else {
+        guard session.pointee.windows.isStored, let stored = session.pointee.stored else {
             return nil
         }
         if restarts { stored.restart() }
@@ -98,7 +98,7 @@ extension Worker {
     {
         withSession(sessionRef(ofToken: message.connectionToken)) { session, index in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
-                let stored = session.pointee.cold?.stored
+                let stored = session.pointee.stored
             else { return }
             // The entries stay in the session's queue.
             guard !isAccessRevoked(session, index) else {

@@ -21,7 +21,7 @@ extension Worker {
         _ sequence: UInt64, _ kind: StoredAcknowledgement,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         switch kind {
         case .puback, .finished:
             let size = stored.openSizes.remove(sequence) ?? 0
@@ -39,7 +39,7 @@ extension Worker {
         _ sequence: UInt64, size: Int, mayWait: Bool = false,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         stored.messagesFinished += 1
         resumeReplays(session)
         if !stored.transferred.isEmpty {
@@ -61,7 +61,7 @@ extension Worker {
     }
 
     private func markAcknowledging(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.cold?.stored, !stored.marks.contains(.due) else {
+        guard let stored = session.pointee.stored, !stored.marks.contains(.due) else {
             return
         }
         stored.marks.insert(.due)
@@ -83,7 +83,7 @@ extension Worker {
 
     /// Also grants more credit if the session has used half of it, even if only for QoS 0.
     private func flushAcknowledgements(of ref: SessionRef) {
-        guard let session = find(ref), let stored = session.pointee.cold?.stored else { return }
+        guard let session = find(ref), let stored = session.pointee.stored else { return }
         stored.marks.remove(.due)
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
         let bytesLeft = stored.bytesGranted - stored.bytesFinished
@@ -126,7 +126,7 @@ extension Worker {
 
     private func proposeHeld(_ released: [SessionRef]) {
         for ref in released {
-            guard let session = find(ref), let stored = session.pointee.cold?.stored else {
+            guard let session = find(ref), let stored = session.pointee.stored else {
                 continue
             }
             stored.marks.remove(.held)
@@ -179,7 +179,7 @@ extension Worker {
                 .disconnect(.inboxTransientError(reason: "acknowledgement")))
             return
         }
-        guard let stored = session.pointee.cold?.stored else { return }
+        guard let stored = session.pointee.stored else { return }
         stored.depthEstimate.finish(finished)
         resumeReplays(session)
         // Responses may arrive out of order, but PUBREL must keep the order of PUBREC

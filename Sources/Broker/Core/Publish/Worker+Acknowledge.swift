@@ -167,7 +167,7 @@ extension Worker {
             }
             resumeReplays(session)
         }
-        if let stored = session.pointee.cold?.stored, !stored.waiting.isEmpty {
+        if let stored = session.pointee.stored, !stored.waiting.isEmpty {
             sendWaiting(stored, session, index)
             guard stored.waiting.isEmpty else { return }
         }

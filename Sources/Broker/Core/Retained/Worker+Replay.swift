@@ -68,7 +68,7 @@ extension Worker {
         let task = copy.task
         task.inserting -= 1
         guard let session = find(task.session) else { return }
-        if outcome?.isStored != true, let stored = session.pointee.cold?.stored {
+        if outcome?.isStored != true, let stored = session.pointee.stored {
             let isFull =
                 outcome == .droppedFullMessages || outcome == .droppedFullBytes
                 || outcome == .droppedOverBudget
@@ -226,7 +226,7 @@ extension Worker {
     /// The number of messages that can be sent or queued now without reaching a limit.
     private func replayRoom(_ session: UnsafeMutablePointer<Session>) -> Int {
         if isOutputFull(session) { return 0 }
-        if let stored = session.pointee.cold?.stored {
+        if let stored = session.pointee.stored {
             let bytesMax = min(Int(stored.limits.bytesMax) / 2, WorkerLimits.replayedBytesMax)
             let isFull = bytesMax != 0 && stored.depthEstimate.bytes > bytesMax
             return isFull ? 0 : replaysMax(session) - stored.depthEstimate.messages
@@ -377,7 +377,7 @@ extension Worker {
             qos: min(message.qos, task.maximumQoS), retain: true,
             subscriptionIDs: SubscriptionIDs(one: task.subscriptionID))
         if wasDeliveredLive(message, version, delivery.qos, session) { return }
-        if delivery.qos != .atMostOnce, let stored = session.pointee.cold?.stored,
+        if delivery.qos != .atMostOnce, let stored = session.pointee.stored,
             session.pointee.windows.isStored
         {
             if stored.depthEstimate.messages == 0 { stored.replayed = ReplayedCopies() }

@@ -89,17 +89,17 @@ struct LocalSessionTable: ~Copyable {
     mutating func coldState(_ session: UnsafeMutablePointer<Session>) -> SessionColdState {
         if let cold = session.pointee.cold { return cold }
         let cold = SessionColdState()
-        session.pointee.cold = cold
+        cold.queueState = session.pointee.stored
+        session.pointee.optionalState = .cold(cold)
         coldStateCount += 1
         return cold
     }
 
-    /// Frees the cold state of a live clean session if it holds only default values.
+    /// Frees the cold state of a live session if it holds only default values.
     mutating func dropColdStateIfUnused(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.phase == .live, !session.pointee.windows.isStored,
-            session.pointee.cold?.isUnused == true
+        guard session.pointee.phase == .live, let cold = session.pointee.cold, cold.isUnused
         else { return }
-        session.pointee.cold = nil
+        session.pointee.optionalState = cold.queueState.map { .stored($0) } ?? .none
         coldStateCount -= 1
     }
 

@@ -43,8 +43,8 @@ struct Session: ~Copyable {
     /// Seconds; 0 when keep alive is off.
     var keepAlive: UInt16 = 0
 
-    // Protocol state that few clients use is kept behind one pointer.
-    var cold: SessionColdState?
+    /// Read through `cold` and `stored`; changed only by `LocalSessionTable`.
+    var optionalState = OptionalSessionState.none
 
     var timer = TimerID.none
     /// When the last byte arrived, or when the broker last completed a pending publish of this
@@ -98,6 +98,8 @@ struct Session: ~Copyable {
         static let metersOutput = Flags(rawValue: 1 << 21)
         /// Bytes of messages sent to the session count towards the tenant's fan-out limit.
         static let metersFanOut = Flags(rawValue: 1 << 22)
+        /// The session was granted an expiry interval above 0.
+        static let hasExpiry = Flags(rawValue: 1 << 23)
         /// No messages are written until the connection's bandwidth limit has tokens again.
         static let outputHeld = Flags(rawValue: 1 << 24)
         /// Retained messages are being replayed to the session; see `Worker.replays`.

@@ -30,6 +30,7 @@ final class SessionColdState {
     var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     var peer: PeerName?
     /// The session expiry interval in seconds; 0xFFFFFFFF means that the session never expires.
+    /// Valid until CONNACK.
     var expirySeconds: UInt32 = 0
     var authenticationMethod: [UInt8]?
     /// Data for CONNACK, from enhanced authentication.
@@ -38,8 +39,8 @@ final class SessionColdState {
     var exchange: (any AuthenticationExchange)?
     /// The session expiry interval that the client sent in DISCONNECT.
     var expiryOverride: UInt32?
-    /// The owner's view of a persistent session's queue.
-    var stored: StoredState?
+    /// Read through `Session.stored`, which also finds it if this object has been freed.
+    var queueState: StoredState?
     /// The session's state as a member of shared groups.
     var share: ShareState?
     /// Limits publishes per second, where the tenant has a limit.
@@ -63,15 +64,15 @@ final class SessionColdState {
     /// The allocated size of one instance, excluding the memory that its fields refer to.
     static let byteCount = 576
 
-    /// Whether this object is equivalent to a new one, so that a connected transient session can
-    /// free it.
+    /// Whether this object holds nothing but `queueState` and what only CONNECT needs, so that a
+    /// connected session can free it.
     var isUnused: Bool {
         let hasProtocolState =
             will != nil || connect != nil || !inboundAliases.isEmpty || outboundAliases != nil
-            || expirySeconds != 0 || expiryOverride != nil || authenticationMethod != nil
+            || expiryOverride != nil || authenticationMethod != nil
             || exchange != nil || peer?.isRelayed == true
         let hasWork =
-            stored != nil || share != nil || authorization != nil || overflow.count != 0
+            share != nil || authorization != nil || overflow.count != 0
             || !openPublishes.isEmpty || outputAllowance != 0
         let isCounted =
             !publishBucket.isUntouched || !bandwidth.isUntouched || exhausted != nil

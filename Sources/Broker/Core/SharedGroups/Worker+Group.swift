@@ -59,7 +59,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> GroupMembership? {
         guard let shared = SharedName(filter) else { return nil }
-        let incarnation = session.pointee.cold?.stored?.incarnation
+        let incarnation = session.pointee.stored?.incarnation
         let name =
             incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
             ?? GroupMemberName.transient(
@@ -173,7 +173,7 @@ extension Worker {
             share.leased.removeValue(forKey: packetID).map { endFlight($0) }
         }
         for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
-        session.pointee.cold?.stored.map { acknowledgeTransferred($0) }
+        session.pointee.stored.map { acknowledgeTransferred($0) }
         for membership in share.removeAll() {
             if session.pointee.windows.isStored {
                 sendGroupCredit(membership, session, index, 0)
@@ -269,7 +269,7 @@ extension Worker {
             withSession(ref) { session, _ in
                 // Transferred messages may have expired unsent. The client will never acknowledge
                 // those, so acknowledge them here.
-                if isTimer, let stored = session.pointee.cold?.stored, stored.isIdle {
+                if isTimer, let stored = session.pointee.stored, stored.isIdle {
                     acknowledgeTransferred(stored)
                 }
                 for membership in session.pointee.cold?.share?.memberships ?? []
@@ -400,7 +400,7 @@ extension Worker {
     func canSendNow(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
             && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
-            && session.pointee.cold?.stored?.waiting.isEmpty != false
+            && session.pointee.stored?.waiting.isEmpty != false
     }
 
     func send(

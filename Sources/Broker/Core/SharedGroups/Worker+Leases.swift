@@ -203,7 +203,7 @@ extension Worker {
     /// acknowledged to the group only after the client has finished as many messages. This keeps a
     /// slow member from draining the group's inbox into its own.
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
-        let stored = find(lease.membership.session).flatMap { $0.pointee.cold?.stored }
+        let stored = find(lease.membership.session).flatMap { $0.pointee.stored }
         switch outcome {
         case .stored, .storedCongested:
             if let stored {
@@ -254,9 +254,10 @@ extension Worker {
     /// the member has left are discarded, because such a group has dropped the messages that the
     /// member had taken.
     func transferRefused(_ member: SessionRef) {
-        guard let session = find(member), let cold = session.pointee.cold, let stored = cold.stored
+        guard let session = find(member), let stored = session.pointee.stored
         else { return }
-        stored.refused.removeAll { cold.share?.membership(group: $0.membership.group) == nil }
+        let share = session.pointee.cold?.share
+        stored.refused.removeAll { share?.membership(group: $0.membership.group) == nil }
         guard let lease = stored.refused.first else { return }
         transfer(lease, stored.incarnation)
     }

@@ -131,7 +131,7 @@ extension Worker {
     ) -> Bool {
         session.pointee.windows.version == .v5
             && session.pointee.windows.inbound.isOpen(packetID)
-            && session.pointee.cold?.stored?.resumedIDs.contains(packetID) != true
+            && session.pointee.stored?.resumedIDs.contains(packetID) != true
     }
 
     /// Whether the client is using a feature that CONNACK declared unsupported.

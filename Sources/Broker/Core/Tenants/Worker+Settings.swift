@@ -88,7 +88,7 @@ extension Worker {
 
     /// Sends the new queue limits of a persistent session to its inbox.
     private func applyQueueLimits(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        guard let stored = session.pointee.cold?.stored, session.pointee.windows.isStored else {
+        guard let stored = session.pointee.stored, session.pointee.windows.isStored else {
             return true
         }
         let limits = queueLimits(session.pointee.tenant)
