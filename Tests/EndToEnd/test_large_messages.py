@@ -1,0 +1,73 @@
+"""Large messages, which the loops read and send without copying, and the values of `gatherEvents`."""
+
+import random
+import unittest
+
+import harness
+
+SIZES = [131_072, 131_072, 10, 32_767, 32_768, 40_000, 131_072, 0, 262_144, 700_000, 8_192, 131_072]
+
+
+class LargeMessageTests(harness.ClusterTest):
+    poller = "auto"
+
+    @classmethod
+    def options(cls):
+        return {"loops": 1, "poller": cls.poller}
+
+    def setUp(self):
+        generator = random.Random(1)
+        self.payloads = [generator.randbytes(size) for size in SIZES * 2]
+        self.publisher = self.connect(self.node)
+
+    def subscriber(self, **options):
+        client = self.connect(self.node, **options)
+        client.subscribe(self.id())
+        return client
+
+    def expect(self, subscriber, payload):
+        self.assertTrue(subscriber.receive().payload == payload, f"a payload of {len(payload)} bytes differs")
+
+    def test_a_subscriber_that_keeps_up_gets_every_message(self):
+        subscriber = self.subscriber()
+        for qos in (0, 1, 2):
+            for payload in self.payloads:
+                self.publisher.publish(self.id(), payload, qos=qos)
+                self.expect(subscriber, payload)
+
+    def test_a_subscriber_that_reads_late_gets_every_message_in_order(self):
+        subscriber = self.subscriber(version=4)
+        for payload in self.payloads:
+            self.publisher.publish(self.id(), payload)
+        for payload in self.payloads:
+            self.expect(subscriber, payload)
+
+    def test_several_subscribers_get_every_message(self):
+        subscribers = [self.subscriber() for _ in range(10)]
+        for payload in self.payloads[: len(SIZES)]:
+            self.publisher.publish(self.id(), payload)
+            for subscriber in subscribers:
+                self.expect(subscriber, payload)
+
+
+class EpollLargeMessageTests(LargeMessageTests):
+    poller = "epoll"
+
+
+class GatherEventsTests(unittest.TestCase):
+    def effective(self, *arguments):
+        result = harness.apus("serve", "--print-config", *arguments)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        return next(line.split()[1] for line in result.stdout.splitlines() if line.startswith("gatherEvents:"))
+
+    def test_the_default_is_auto(self):
+        self.assertEqual(self.effective(), "auto")
+
+    def test_explicit_values_are_kept(self):
+        for text, value in [("true", "true"), ("off", "false"), ("auto", "auto")]:
+            self.assertEqual(self.effective("--set", f"gatherEvents={text}"), value)
+
+    def test_another_value_is_refused(self):
+        result = harness.apus("serve", "--print-config", "--set", "gatherEvents=sometimes")
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn("must be auto, true or false", result.stderr)
