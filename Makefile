@@ -110,6 +110,11 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: backup-scaling
+backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=50000]
+	$(SWIFT) build -c release --product apus
+	python3 -B Tests/EndToEnd/measure_backup.py $(MESSAGES)
+
 .PHONY: console-test
 console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
 	Packaging/install-deps.sh --console

@@ -25,6 +25,7 @@ package final class ClusterRun {
     private var splitCrashPoint: SplitStep?
     private var members: MembersDriver
     private var homeMover: HomeMover
+    private var barriers = BarrierCheck()
     /// The step until which replicas are moved between workers.
     private var homesMoveUntil = 0
     /// The phases of a move in which a process is to be crashed.
@@ -70,6 +71,7 @@ package final class ClusterRun {
         if plan.nodes > 2, !hasFailed { endWithout(net.nodes[random.below(plan.nodes)]) }
         check(atEnd: last)
         report.failures = net.faults + check.faults + workload.faults + report.failures
+        report.failures += barriers.faults
         report.acknowledged = workload.done.count
         report.unknown = workload.unknownCount
         report.answered = workload.answeredCount
@@ -91,6 +93,7 @@ package final class ClusterRun {
         crashAtSnapshotMoment()
         crashInSplit()
         moveHomes()
+        barriers.look(at: net)
         if net.step % 20 == 0 { members.drive(net) }
         for node in net.nodes {
             if let ended = processes[node.id], ended !== node.process { recordExit(ended) }
