@@ -31,16 +31,16 @@ extension RangeHost {
 
     private func beginBarrier(_ replica: RangeReplica) -> ReadBarrier {
         let range = replica.descriptor.id
-        replica.lastRead += 1
+        replica.queries.lastRead += 1
         if let consensus, !replica.members.isAlone {
             replica.queries.waiting.append(
-                WaitingQueries(number: replica.lastRead, items: [], leases: []))
+                WaitingQueries(number: replica.queries.lastRead, items: [], leases: []))
             sendBuffer.send(.readRequest, to: consensus) { writer in
-                ReadPermit(range: range, number: replica.lastRead).encode(into: &writer)
+                ReadPermit(range: range, number: replica.queries.lastRead).encode(into: &writer)
             }
         }
         return ReadBarrier(
             range: range, replica: replica.number, term: replica.descriptor.leaderTerm,
-            request: replica.lastRead)
+            request: replica.queries.lastRead)
     }
 }
