@@ -21,7 +21,7 @@ struct RepeatedPublishCache {
     private(set) var plan: RoutePlan?
     private(set) var changes: UInt64 = 0
     /// Whether a batch may continue with other topics. True if the last two lookups found the same
-    /// receivers, so that a client whose topics have different receivers pays for no failed attempt.
+    /// receivers, so that topics with different receivers cause no failed attempts.
     private(set) var mixesTopics = false
     /// The fingerprint of the last plan, which may belong to an earlier read.
     private var fingerprint: UInt32 = 0
