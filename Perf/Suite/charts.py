@@ -29,7 +29,7 @@ def text(x: float, y: float, words: str, style: str = "") -> str:
 
 
 def draw_panel(panel: Panel, left: int, top: int, width: int) -> str:
-    axis = left + CHARACTER_WIDTH * max(14, *(len(label) for label, _, _ in panel.bars))
+    axis = left + 10 + CHARACTER_WIDTH * max(14, *(len(label) for label, _, _ in panel.bars))
     scale = (left + width - axis - VALUE_WIDTH) / (max(value for _, _, value in panel.bars) or 1)
     parts = [text(left, top + 14, panel.title, ' font-weight="bold"')]
     for index, (label, broker, value) in enumerate(panel.bars, 1):

@@ -39,6 +39,8 @@ package struct RatioTable: Sendable {
         package var broker: String
         package var rounds: Int
         package var rows: [Row]
+
+        var roundsText: String { rounds == 1 ? "1 round" : "\(rounds) rounds" }
     }
 
     /// With fewer rounds, the sign test cannot reach significance at the 5 % level.
@@ -103,7 +105,7 @@ package struct RatioTable: Sendable {
     package func text() -> String {
         var lines: [String] = []
         for block in blocks {
-            lines.append("\(block.broker) / \(base), \(block.rounds) rounds")
+            lines.append("\(block.broker) / \(base), \(block.roundsText)")
             var cells = [["", base, block.broker, "ratio", "spread", "above 1", "p-value"]]
             cells += block.rows.map { row in [row.metric.title] + Self.cells(row) }
             lines += Self.aligned(cells) + [""]

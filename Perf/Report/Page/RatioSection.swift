@@ -34,7 +34,7 @@ enum RatioSection {
 
     private static func markup(_ block: RatioTable.Block, _ base: String) -> HTMLTable {
         var table = HTMLTable(
-            caption: "\(short(block.broker)) / \(short(base)), \(block.rounds) rounds",
+            caption: "\(short(block.broker)) / \(short(base)), \(block.roundsText)",
             columns: [
                 "metric", short(base), short(block.broker), "ratio", "spread", "above 1", "p-value",
             ])

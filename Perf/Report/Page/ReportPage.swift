@@ -62,7 +62,8 @@ package struct ReportPage {
         for head in heads {
             let (name, version) = (head.broker.name, head.broker.version ?? "")
             // Some brokers include their name in their version string.
-            let words = version.hasPrefix(name) ? [version] : [name, version]
+            let words =
+                version.lowercased().hasPrefix(name.lowercased()) ? [version] : [name, version]
             let text = NumberText.short(
                 words.filter { !$0.isEmpty }.joined(separator: " "), 40)
             if !text.isEmpty, !brokers.contains(text) { brokers.append(text) }
