@@ -130,7 +130,7 @@ var targets: [Target] = [
     tests(
         "KVTests", ["Base", "KV", "Raft", "Cluster", "RangeSimulation", "TestKit"],
         resources: [.copy("Transcripts")]),
-    tests("StorageTests", ["Base", "KV", "RangeSimulation", "TestKit"]),
+    tests("StorageTests", ["Base", "EventLoops", "KV", "RangeSimulation", "TestKit"]),
     tests("DistTests", ["Base", "MQTT", "KV", "Dist", "TestKit"]),
     tests("InboxTests", ["Base", "MQTT", "KV", "Inbox", "TestKit"]),
     tests("RetainTests", ["Base", "MQTT", "KV", "Retain", "TestKit"]),

@@ -4,7 +4,8 @@
     undo.py DATA JOURNAL SEED
 
 With each file the disk may have kept some of the first of these writes: all are lost in half of the
-cases, otherwise those behind a random one. Prints how many went.
+cases, otherwise those behind a random one. Where the first lost write replaced bytes, some of its
+sectors may have reached the disk. Prints how many writes went.
 """
 import os
 import random
@@ -12,6 +13,7 @@ import struct
 import sys
 
 RECORD = struct.Struct("=QQI")
+SECTOR = 512
 
 
 def records(journal):
@@ -29,6 +31,17 @@ def records(journal):
         position += count
 
 
+def torn(file, offset, before, chance):
+    """The bytes at `offset` if a write replaced `before` in only some of the sectors."""
+    file.seek(offset)
+    mixed = bytearray(file.read(len(before)).ljust(len(before), b"\0"))
+    for start in range(-(offset % SECTOR), len(before), SECTOR):
+        if chance.random() < 0.5:
+            sector = slice(max(start, 0), start + SECTOR)
+            mixed[sector] = before[sector]
+    return mixed
+
+
 def main():
     data, journal, seed = sys.argv[1:4]
     chance = random.Random(int(seed))
@@ -42,7 +55,10 @@ def main():
             found = list(records(notes))
             kept = 0 if chance.random() < 0.5 else chance.randint(0, len(found))
             with open(path, "r+b") as file:
-                for offset, size, bytes in reversed(found[kept:]):
+                for index in reversed(range(kept, len(found))):
+                    offset, size, bytes = found[index]
+                    if index == kept and name.endswith(".log"):
+                        bytes = torn(file, offset, bytes, chance)
                     file.seek(offset)
                     file.write(bytes)
                     file.truncate(size)

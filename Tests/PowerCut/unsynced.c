@@ -7,15 +7,21 @@
 // A file of the journal is named by the inode that it is about. It begins with the offset (u64) of
 // its first record that counts; a record is {offset u64, size before u64, count u32, bytes before}.
 // Native byte order. Names of files (creation, rename, removal) count as durable at once.
+//
+// A write to a file opened with O_DSYNC makes only its own bytes durable, when it completes.
+// A write that is submitted to io_uring is performed by a thread of this library instead.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <liburing.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -149,12 +155,67 @@ ssize_t pwrite64(int fd, const void *bytes, size_t count, off_t offset) {
     return pwrite(fd, bytes, count, offset);
 }
 
+// Performs a write to a file opened with O_DSYNC, and then removes its record from the journal.
+// Only one thread at a time writes to such a file.
+static ssize_t write_durably(
+    __typeof__(&pwritev) real, int fd, const struct iovec *parts, int count, off_t offset,
+    size_t total, ino_t inode) {
+    int journal = open_journal(inode);
+    off_t end = lseek(journal, 0, SEEK_END);
+    note(fd, offset, total);
+    ssize_t result = real(fd, parts, count, offset);
+    if (result < 0) {
+        int error = errno;
+        close(journal);
+        errno = error;
+        return result;
+    }
+    if (ftruncate(journal, end) != 0) die("journal");
+    close(journal);
+    return result;
+}
+
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset) {
     REAL(pwritev);
     size_t total = 0;
     for (int i = 0; i < count; i++) total += parts[i].iov_len;
+    struct stat status;
+    if (is_watched(fd, &status) && fcntl(fd, F_GETFL) & O_DSYNC)
+        return write_durably(real, fd, parts, count, offset, total, status.st_ino);
     note(fd, offset, total);
     return real(fd, parts, count, offset);
+}
+
+// The write that was taken from a ring, and the sockets that report its end. The ring reads from
+// the first socket instead of writing, so it completes with the length of the write.
+static struct io_uring_sqe taken;
+static int reports[2] = {-1, -1};
+static char report[1 << 16];
+
+static void *write_taken(void *unused) {
+    static const char zeros[sizeof report];
+    struct iovec part = {(void *)(uintptr_t)taken.addr, taken.len};
+    if (pwritev(taken.fd, &part, 1, (off_t)taken.off) != (ssize_t)part.iov_len) die("ring write");
+    if (send(reports[1], zeros, part.iov_len, 0) < 0) die("report");
+    return unused;
+}
+
+int io_uring_submit(struct io_uring *ring) {
+    REAL(io_uring_submit);
+    for (unsigned at = ring->sq.sqe_head; at != ring->sq.sqe_tail; at++) {
+        struct io_uring_sqe *entry = &ring->sq.sqes[at & ring->sq.ring_mask];
+        struct stat status;
+        if (entry->opcode != IORING_OP_WRITE || !is_watched(entry->fd, &status)) continue;
+        if (entry->len > sizeof report) die("the ring write is too large");
+        if (reports[0] < 0 && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, reports) != 0)
+            die("socketpair");
+        taken = *entry;
+        io_uring_prep_recv(entry, reports[0], report, taken.len, 0);
+        pthread_t thread;
+        if (pthread_create(&thread, NULL, write_taken, NULL) != 0) die("pthread_create");
+        pthread_detach(thread);
+    }
+    return real(ring);
 }
 
 int fsync(int fd) {

@@ -34,6 +34,7 @@ struct LogCrashTests {
     func manyLives(seed: Seed) throws {
         var workload = LogWorkload(seed: seed.value)
         for life in 0..<60 {
+            workload.disk.trailingZeros = life % 3 == 0 ? 700 : 0
             workload.disk.operationsUntilCrash = 1 + workload.random.below(30)
             do throws(StoreError) {
                 let recovery = try workload.runProcess(groups: 20)

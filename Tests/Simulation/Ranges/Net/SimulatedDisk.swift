@@ -20,6 +20,9 @@ package final class SimulatedDisk: LogDisk {
     package var capacity = Int.max
     /// The number of write operations until the power fails during one. Nil means never.
     package var operationsUntilCrash: Int?
+    /// The number of zeros that a power loss leaves at the end of each file, as on a disk that
+    /// writes zeros ahead of the groups.
+    package var trailingZeros = 0
     package private(set) var hasCrashed = false
     /// The number of write operations so far, and how many of them were syncs.
     package private(set) var operations = 0
@@ -96,7 +99,7 @@ package final class SimulatedDisk: LogDisk {
                 files[segment] = nil
                 continue
             }
-            let bytes = survivors(of: file)
+            let bytes = survivors(of: file) + repeatElement(0, count: trailingZeros)
             files[segment] = File(bytes: bytes, syncedSize: bytes.count)
         }
     }

@@ -1,0 +1,245 @@
+import Base
+import EventLoops
+import Glibc
+import KV
+import RangeSimulation
+import TestKit
+import Testing
+
+/// A log on real files that holds a vote, and the entries that a test has appended.
+private final class LogOnFiles {
+    let directory: TemporaryDirectory
+    let disk: FileDisk
+    let log: EntryLog
+    private(set) var values: [[UInt8]] = []
+
+    init(writesDirectly: Bool = true, segmentBytesMax: Int = 4 << 20) throws {
+        directory = try TemporaryDirectory()
+        disk = FileDisk(folder: directory.path, writesDirectly: writesDirectly)
+        let identity = EntryLogTests.identity
+        log = try EntryLog.open(disk, as: identity, segmentBytesMax: segmentBytesMax).log
+        let batch = LogBatch()
+        batch.setVote(EntryLogTests.vote(1), of: EntryLogTests.range)
+        try log.appendAndSync([batch])
+    }
+
+    /// Returns nil if the file system refuses direct writes.
+    static func direct(segmentBytesMax: Int = 4 << 20) throws -> LogOnFiles? {
+        let files = try LogOnFiles(segmentBytesMax: segmentBytesMax)
+        if try files.disk.read(1).count > files.log.byteCount { return files }
+        print("skipped: the temporary directory does not support direct writes")
+        return nil
+    }
+
+    /// A batch with the next entry. None of its `size` bytes is zero.
+    func next(_ size: Int) -> LogBatch {
+        let value = [UInt8](repeating: UInt8(1 + values.count % 255), count: size)
+        values.append(value)
+        let batch = LogBatch()
+        batch.token = UInt64(values.count)
+        batch.beginEntries(of: EntryLogTests.range, at: batch.token)
+        batch.appendEntry(term: 1, kind: 1, value.span.bytes)
+        return batch
+    }
+
+    func inspect() throws -> LogRecovery { try EntryLog.inspect(disk, as: EntryLogTests.identity) }
+}
+
+@Suite("Direct writes of the entry log", .timeLimit(.minutes(2)))
+struct DirectWriteTests {
+    private static func inspect(segment bytes: [UInt8]) throws -> LogRecovery {
+        let disk = SimulatedDisk(seed: 1)
+        try disk.create(1, beginningWith: bytes, reserve: 0)
+        return try EntryLog.inspect(disk, as: EntryLogTests.identity)
+    }
+
+    private static func ring() throws -> WriteRing? {
+        let fabric = try MailFabric(workers: 1, ringCapacity: 2)
+        if let ring = WriteRing(waking: fabric.handles[0]) { return ring }
+        print("skipped: io_uring is not available")
+        return nil
+    }
+
+    @Test(
+        "any mix of direct and cached writes is read back",
+        arguments: Seed.series(3), [true, false])
+    func mixedWrites(seed: Seed, writesDirectly: Bool) throws {
+        var random = seed.random()
+        let files = try LogOnFiles(writesDirectly: writesDirectly, segmentBytesMax: 1 << 20)
+        for _ in 0..<150 {
+            let sizeMax = [100, 600, 5_000, 20_000, 400_000][random.below(5)]
+            let batches = [files.next(random.below(sizeMax))]
+            if random.chance(percent: 20) {
+                try files.log.append(batches)
+            } else if random.chance(percent: 50), let write = files.log.stage(batches) {
+                try files.log.finishStaged(write.perform())
+            } else {
+                try files.log.appendAndSync(batches)
+            }
+        }
+        let recovery = try files.inspect()
+        #expect(recovery.damage.isEmpty && recovery.cut == nil)
+        let isSame = EntryLogTests.values(recovery) == files.values
+        #expect(isSame && files.log.segmentCount > 1)
+    }
+
+    @Test("zeros are written one step ahead, and removed when the log is closed")
+    func zeros() throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        let length = try files.disk.read(1).count
+        #expect(length == LogLimits.zeroStepBytes + DirectWrite.blockBytes)
+        for _ in 0..<20 { try files.log.appendAndSync([files.next(1_000)]) }
+        #expect(try files.disk.read(1).count == length)
+        try files.log.close()
+        #expect(try files.disk.read(1).count == files.log.byteCount)
+    }
+
+    @Test("a torn direct write keeps earlier entries, whichever sectors reach the disk")
+    func tornWrite() throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        // The new group's header starts 10 bytes before the end of the first block.
+        let groupOverhead = 73
+        try files.log.appendAndSync([files.next(4_086 - files.log.byteCount - groupOverhead)])
+        #expect(files.log.byteCount == 4_086)
+        let before = try files.disk.read(1).prefix(8_192)
+        try files.log.appendAndSync([files.next(1_500)])
+        let after = try files.disk.read(1)
+        for written in 0..<32 {
+            var bytes = Array(before)
+            for sector in 0..<5 where written & (1 << sector) != 0 {
+                let range = (7 + sector) * 512..<(8 + sector) * 512
+                bytes[range] = after[range]
+            }
+            let recovery = try Self.inspect(segment: bytes)
+            let expected = Array(files.values.prefix(written == 31 ? 2 : 1))
+            #expect(recovery.damage.isEmpty, "sectors \(written)")
+            #expect(EntryLogTests.values(recovery) == expected, "sectors \(written)")
+        }
+    }
+
+    @Test("a flipped bit in the last group is damage, although zeros follow the group")
+    func damageBeforeZeros() throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        let start = files.log.byteCount
+        try files.log.appendAndSync([files.next(10)])
+        let intact = Array(try files.disk.read(1).prefix(2_048))
+        for bit in start * 8..<files.log.byteCount * 8 {
+            var bytes = intact
+            bytes[bit / 8] ^= 1 << UInt8(bit % 8)
+            #expect(try !Self.inspect(segment: bytes).damage.isEmpty, "bit \(bit)")
+        }
+    }
+
+    @Test("a group is not staged after unsynced data, or if it is large")
+    func notStaged() throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        for size in [LogLimits.smallGroupBytesMax, 10] {
+            let batch = files.next(size)
+            #expect(files.log.stage([batch]) == nil)
+            try files.log.append([batch])
+        }
+        #expect(EntryLogTests.values(try files.inspect()) == files.values)
+    }
+
+    @Test(
+        "a direct write that is short, cancelled or refused is repeated through the page cache",
+        arguments: [0, 512, -EINVAL, -ECANCELED, -EAGAIN])
+    func fallback(result: Int32) throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        #expect(files.log.stage([files.next(5_000)]) != nil)
+        try files.log.finishStaged(result)
+        try files.log.appendAndSync([files.next(10)])
+        #expect(EntryLogTests.values(try files.inspect()) == files.values)
+    }
+
+    @Test("a direct write that fails is reported", arguments: [EIO, ENOSPC])
+    func failure(code: Int32) throws {
+        guard let files = try LogOnFiles.direct() else { return }
+        #expect(files.log.stage([files.next(10)]) != nil)
+        let error = #expect(throws: StoreError.self) { try files.log.finishStaged(-code) }
+        #expect(error?.kind == (code == EIO ? .inputOutput : .full))
+        #expect(error?.path == files.disk.path(of: 1))
+    }
+
+    @Test("the ring writes small groups and the thread the others, in one order")
+    func ringAndThread() throws {
+        guard let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19),
+            let ring = try Self.ring()
+        else { return }
+        let done = Guarded<[UInt64]>([])
+        let writer = LogWriter(files.log, now: { .zero }) { batch in
+            done.withLock { $0.append(batch.token) }
+        }
+        var onRing = 0
+        for round in 1...100 {
+            for _ in 0...round % 2 {
+                #expect(writer.enqueue(files.next(round % 10 == 0 ? 40_000 : 1_000)))
+                writer.startWrite(on: ring)
+            }
+            let isWritten = Patience.waits {
+                let tokens = writer.takeWritten().map(\.token)
+                onRing += tokens.count
+                done.withLock { $0 += tokens }
+                writer.startWrite(on: ring)
+                return done.withLock { $0.count } == files.values.count
+            }
+            #expect(isWritten)
+        }
+        writer.stop()
+        #expect(done.withLock { $0 } == Array(1...150))
+        #expect(onRing > 0 && onRing < 150 && writer.status.segmentCount > 1)
+        #expect(writer.metrics.batches == 150 && writer.metrics.syncs == writer.metrics.groups)
+        let isSame = EntryLogTests.values(try files.inspect()) == files.values
+        #expect(isSame)
+    }
+
+    /// A writer that has synced once and whose thread is idle, so that the ring gets the next group.
+    private static func idleWriter(
+        _ files: LogOnFiles, _ ring: WriteRing, _ done: CompletionCount
+    ) -> LogWriter {
+        let writer = LogWriter(files.log, now: { .zero }, onComplete: { done.note($0) })
+        let earlier = files.values.count
+        let isIdle = Patience.waits {
+            if !writer.takeWritten().isEmpty { return true }
+            if writer.metrics.batches == files.values.count - earlier {
+                #expect(writer.enqueue(files.next(10)))
+                writer.startWrite(on: ring)
+            }
+            return false
+        }
+        #expect(isIdle)
+        return writer
+    }
+
+    @Test("a stop waits for the ring's write, and then writes the queued batches")
+    func stopWithWriteInFlight() throws {
+        guard let files = try LogOnFiles.direct(), let ring = try Self.ring() else { return }
+        let done = CompletionCount()
+        let writer = Self.idleWriter(files, ring, done)
+        for _ in 0..<2 {
+            #expect(writer.enqueue(files.next(10)))
+            writer.startWrite(on: ring)
+        }
+        #expect(writer.waitingBytes > 0)
+        writer.stop()
+        let last = UInt64(files.values.count)
+        #expect(Array(done.waitForTokens(0).suffix(2)) == [last - 1, last])
+        #expect(EntryLogTests.values(try files.inspect()) == files.values)
+    }
+
+    @Test("a compaction that the ring writes removes the covered segments")
+    func compaction() throws {
+        guard let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19),
+            let ring = try Self.ring()
+        else { return }
+        for size in [400_000, 200_000] { try files.log.appendAndSync([files.next(size)]) }
+        let writer = Self.idleWriter(files, ring, CompletionCount())
+        let batch = LogBatch()
+        batch.compact(EntryLogTests.range, through: LogPosition(index: 2, term: 1))
+        #expect(writer.status.segmentCount == 2 && writer.enqueue(batch))
+        writer.startWrite(on: ring)
+        #expect(Patience.waits { writer.takeWritten().count == 1 })
+        #expect(Patience.waits { writer.status.segmentCount == 1 })
+        writer.stop()
+    }
+}
