@@ -156,8 +156,8 @@ package final class LogWriter: @unchecked Sendable {
 
     // MARK: The cluster loop
 
-    /// Starts to write the queued batches, unless a write is in progress. Call it in every turn,
-    /// after `takeWritten`. Only one loop may do so.
+    /// Starts to write the queued batches, unless a write is in progress. Call it after `enqueue`
+    /// and after `takeWritten`. Only one loop may do so.
     package func startWrite(on ring: WriteRing?) {
         guard ringWrite == nil, claimLog() else { return }
         let start = now()
@@ -177,6 +177,8 @@ package final class LogWriter: @unchecked Sendable {
             for batch in finishRingWrite(write, staged.perform()) { onComplete(batch) }
         }
     }
+
+    var isRingWriting: Bool { ringWrite != nil }
 
     /// The batches that the ring has made durable since the last call. They follow all batches that
     /// were passed to `onComplete` before the last `startWrite`.

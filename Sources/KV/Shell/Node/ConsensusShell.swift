@@ -9,34 +9,13 @@ import EventLoops
 /// passes batches between the machine and the log writer, and ticks the machine. It holds no
 /// policy.
 package final class ConsensusShell: LoopHandler, LinkOwner {
-    /// Passes finished batches to the log writer, and queues those that it has no room for.
-    private final class LogSubmitter: LogPort {
-        let log: LogWriter
-        var waiting: [LogBatch] = []
-
-        init(_ log: LogWriter) { self.log = log }
-
-        func write(_ batch: LogBatch) {
-            if !waiting.isEmpty || !log.enqueue(batch) { waiting.append(batch) }
-        }
-
-        func retry() {
-            var done = 0
-            for batch in waiting {
-                guard log.enqueue(batch) else { break }
-                done += 1
-            }
-            waiting.removeFirst(done)
-        }
-    }
-
     /// The loop owns this shell as its handler, and so outlives it.
     private unowned(unsafe) let loop: EventLoop
     private let node: NodeID
     private let store: NodeStore
     private let logPort: LogSubmitter
-    /// Writes small groups without the writer's thread. Nil if the loops do not use io_uring.
-    private let ring: WriteRing?
+    /// False if the operator has turned off all pauses that batch work (`gatherEvents`).
+    private let pacesSyncs: Bool
     private let stage: SnapshotStageClient
     private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
@@ -58,8 +37,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.loop = loop
         self.node = node
         self.store = store
-        logPort = LogSubmitter(store.log)
-        ring = loop.pollerKind == .uring ? WriteRing(waking: loop.handle) : nil
+        logPort = LogSubmitter(store, loop: loop)
+        pacesSyncs = loop.options.gatherMax > .zero
         stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
             address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
@@ -152,12 +131,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     }
 
     package func turnEnding() {
-        for (_, batch) in store.written.take(loop.worker) { machine.complete(batch) }
-        for batch in store.log.takeWritten() { machine.complete(batch) }
+        logPort.deliver(to: machine)
         stage.deliver(to: machine)
-        logPort.retry()
         machine.endTurn(now: loop.now)
-        store.log.startWrite(on: ring)
+        logPort.endTurn(mayPause: pacesSyncs && machine.mayDelayWrites)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)

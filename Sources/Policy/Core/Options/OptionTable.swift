@@ -29,7 +29,7 @@ package enum OptionTable {
             "gatherEvents", \.gathersEvents, .restart,
             "Let busy loops batch I/O events for up to 250 us (750 us with 1,000 clients), which "
                 + "saves CPU and adds latency. With `auto`, only a loop that uses 80 % of a CPU "
-                + "does so."),
+                + "does so. `false` also stops a single node from spacing out frequent syncs."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),
