@@ -37,6 +37,9 @@ enum WorkerScenarios {
             name: "worker-qos1-stored", what: "QoS 1 to an online persistent session",
             count: 2_000, make: { pair(.v5, .atLeastOnce, expirySeconds: 3_600) }),
         Scenario(
+            name: "worker-qos1-stored-single", what: "the same, one per read", count: 1_000,
+            make: { pair(.v5, .atLeastOnce, batch: 1, expirySeconds: 3_600) }),
+        Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
             count: 4_000, make: { shared() }),
         Scenario(
