@@ -61,8 +61,8 @@ package final class NodeStore: RangeSource, Sendable {
     let snapshotResponses: CompletionQueue<SnapshotResponse>
     /// The newest node addresses, while the job that saves them is queued.
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
-    /// 1 while the job that raises the directory's format is queued. Only loop 0 queues it.
-    private let isRaisingFormat = AtomicCells(count: 1)
+    /// Whether the job that raises the directory's format is queued. Only loop 0 queues it.
+    private let isRaisingFormat = Guarded(false)
     /// Counts the calls of `makeRoom` that requested a checkpoint.
     private let requests = AtomicCells(count: 1)
     /// 1 while the node considers its disk full, and otherwise 0.
@@ -226,11 +226,11 @@ package final class NodeStore: RangeSource, Sendable {
     /// the write fails, the next call repeats it; until then an older release still stops at the
     /// first log entry or range of the later version.
     package func raiseFormat(to version: ClusterVersion) {
-        guard version > directory.format, isRaisingFormat.load(0) == 0 else { return }
-        isRaisingFormat.publish(0, 1)
+        guard version > directory.format, !isRaisingFormat.withLock({ $0 }) else { return }
+        isRaisingFormat.withLock { $0 = true }
         let isTaken = checkpoints.run { [directory, isRaisingFormat] _ in
             try? directory.raiseFormat(to: version)
-            isRaisingFormat.publish(0, 0)
+            isRaisingFormat.withLock { $0 = false }
         }
         invariant(isTaken, "the checkpoint queue is full")
     }
