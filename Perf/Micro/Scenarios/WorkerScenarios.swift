@@ -16,6 +16,9 @@ enum WorkerScenarios {
             name: "worker-qos0-single", what: "the same, one per read", count: 4_000,
             make: { pair(.v5, .atMostOnce, batch: 1) }),
         Scenario(
+            name: "worker-qos0-large", what: "the same with a payload of 48 KiB", count: 1_000,
+            make: { large() }),
+        Scenario(
             name: "worker-qos1", what: "QoS 1, acknowledged by both sides, 20 per read",
             make: { pair(.v5, .atLeastOnce) }),
         Scenario(
@@ -135,6 +138,31 @@ enum WorkerScenarios {
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<(count / batch) { sum &+= exchange.run() }
+            withExtendedLifetime(stage) {}
+            return sum
+        }
+    }
+
+    /// The payload is sent from the read buffer, so nothing is allocated for it.
+    private static func large() -> (Int) -> UInt64 {
+        let stage = WorkerFixture(workers: 1)
+        let publisher = stage.client()
+        let subscriber = stage.client()
+        subscriber.subscribe([topic])
+        var writer = ByteWriter()
+        PublishEncoding.encode(
+            PublishFields(
+                version: .v5, qos: .atMostOnce, dup: false, retain: false, packetID: 0,
+                topicAlias: 0, messageExpiry: nil),
+            topic: CodecScenarios.topic, forwarded: [], subscriptionIDs: [],
+            payload: [UInt8](repeating: 7, count: 48 << 10), into: &writer)
+        let packet = writer.array
+        return { count in
+            var sum: UInt64 = 0
+            for _ in 0..<count {
+                publisher.send(packet)
+                sum &+= UInt64(subscriber.receive(packet.count).count)
+            }
             withExtendedLifetime(stage) {}
             return sum
         }
