@@ -1,6 +1,7 @@
 """Backs up three nodes under load, and restores the backup to one node that then grows to three."""
 
 import json
+import re
 import shutil
 import stat
 import struct
@@ -29,6 +30,15 @@ class Publisher(threading.Thread):
         with self.client:
             while not self.is_stopped and self.client.publish(self.topic, str(self.count), self.qos) == 0:
                 self.count += 1
+
+
+def crc32c(data):
+    value = 0xFFFFFFFF
+    for byte in data:
+        value ^= byte
+        for _ in range(8):
+            value = value >> 1 ^ 0x82F63B78 * (value & 1)
+    return value ^ 0xFFFFFFFF
 
 
 def succeed(result):
@@ -179,6 +189,13 @@ class BackupTests(harness.ClusterTest):
                 (copy / name).unlink()
                 self.assert_refused(copy, name)
                 (copy / name).write_bytes(intact)
+
+    def test_a_backup_of_a_later_cluster_version_is_refused(self):
+        manifest = self.copy() / "manifest"
+        text = re.sub(r"cluster-version \d+", "cluster-version 200", manifest.read_text().rpartition("checksum")[0])
+        manifest.write_text(f"{text}checksum {crc32c(text.encode())}\n")
+        self.assertIn("cluster version 200", harness.apus("backup", "verify", manifest.parent).stderr)
+        self.assert_refused(manifest.parent, "manifest")
 
     def test_nothing_is_overwritten(self):
         copy = self.copy()

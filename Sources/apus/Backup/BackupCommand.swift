@@ -36,7 +36,8 @@ extension Backup {
     /// Describes the backup below a headline.
     func report(_ headline: String) -> CtlReport {
         let json: JSONValue = [
-            "cluster": .text(manifest.cluster), "clusterVersion": .integer(manifest.clusterVersion),
+            "cluster": .text(manifest.cluster),
+            "clusterVersion": .integer(Int(manifest.clusterVersion.rawValue)),
             "startedAt": .integer(Int(clamping: manifest.startedAt.milliseconds)),
             "bytes": .integer(manifest.files.reduce(0) { $0 + $1.byteCount }),
             "sessions": .integer(contents.sessions),

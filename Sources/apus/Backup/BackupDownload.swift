@@ -83,7 +83,7 @@ struct BackupDownload {
     /// Adds what the manifest says about an export.
     private func describe(_ export: JSONValue) throws(CtlError) {
         guard let cluster = export["cluster"]?.text, RangeNotation.key(cluster) != nil,
-            let version = export["clusterVersion"]?.integer,
+            let version = export["clusterVersion"]?.integer.flatMap({ UInt8(exactly: $0) }),
             let time = export["time"]?.integer, let term = export["term"]?.integer
         else { throw CtlError(.refused, "unexpected response; is this an Apus node?") }
         var manifest = writer.manifest
@@ -91,7 +91,7 @@ struct BackupDownload {
             throw CtlError(.refused, "\(client.address) now belongs to another cluster")
         }
         manifest.cluster = cluster
-        manifest.clusterVersion = max(manifest.clusterVersion, version)
+        manifest.clusterVersion = max(manifest.clusterVersion, ClusterVersion(rawValue: version))
         manifest.time = max(manifest.time, WallTime(milliseconds: UInt64(clamping: time)))
         manifest.term = max(manifest.term, UInt64(clamping: term))
         writer.manifest = manifest

@@ -27,7 +27,7 @@ enum BackupEndpoint {
 
     private struct Export: Encodable {
         let id, cluster: String
-        let clusterVersion: Int
+        let clusterVersion: UInt8
         let end: String?
         let time, term: UInt64
     }
@@ -46,7 +46,7 @@ enum BackupEndpoint {
         return .json(
             Export(
                 id: "\(export.node.rawValue)-\(export.number)",
-                cluster: export.cluster, clusterVersion: export.clusterVersion,
+                cluster: export.cluster, clusterVersion: export.clusterVersion.rawValue,
                 end: export.end.map { RangeNotation.text(of: $0) },
                 time: export.time.milliseconds, term: export.term),
             status: .created)

@@ -10,7 +10,7 @@ package enum BackupResponse: Equatable, Sendable {
         package let number: UInt64
         package let cluster: String
         /// The cluster version whose formats the rows have.
-        package let clusterVersion: Int
+        package let clusterVersion: ClusterVersion
         /// The first key of the next range, or nil for the last range of a store.
         package let end: [UInt8]?
         package let time: WallTime
@@ -89,7 +89,7 @@ extension BackupResponse.Export {
         writer.append(bigEndian: node.rawValue)
         writer.append(bigEndian: number)
         writer.append(text: cluster)
-        writer.append(amount: clusterVersion)
+        writer.append(clusterVersion.rawValue)
         writer.append(optional: end) { $0.append(bytes32: $1) }
         writer.append(bigEndian: time.milliseconds)
         writer.append(bigEndian: term)
@@ -99,7 +99,7 @@ extension BackupResponse.Export {
         node = NodeID(try reader.readUInt64(bytes))
         number = try reader.readUInt64(bytes)
         cluster = try reader.text(bytes)
-        clusterVersion = try reader.amount(bytes)
+        clusterVersion = ClusterVersion(rawValue: try reader.readUInt8(bytes))
         end = try reader.flag(bytes) ? try reader.bytes32(bytes) : nil
         time = WallTime(milliseconds: try reader.readUInt64(bytes))
         term = try reader.readUInt64(bytes)

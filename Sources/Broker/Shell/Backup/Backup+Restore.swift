@@ -13,7 +13,8 @@ extension Backup {
         let node = NodeOptions.newID(SecureRandom.uint64())
         let ranges = NodeOptions.initialRanges(perStore: rangeCounts, node: node, workers: 1)
         try target.build(
-            cluster: NodeOptions.newClusterID, node: node, process: process, now: now
+            cluster: NodeOptions.newClusterID, node: node, version: manifest.clusterVersion,
+            process: process, now: now
         ) { loader throws(StoreError) in
             try forEachConfigurationRow { pair throws(StoreError) in
                 try loader.put(.system, key: pair.key, value: pair.value)

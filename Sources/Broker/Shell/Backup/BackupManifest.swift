@@ -16,15 +16,14 @@ package struct BackupManifest: Equatable {
     /// The stores in a backup, in the order in which they are exported. A restore derives `dist`
     /// from the sessions.
     package static let stores: [StoreKind] = [.system, .inbox, .retain]
-    /// The cluster versions whose rows this release can restore.
-    package static let clusterVersions = 1...1
 
     static let name = "manifest"
     private static let formatVersion = 1
     private static let bytesMax = 4_096
 
     package var cluster = ""
-    package var clusterVersion = 0
+    /// The highest cluster version of the exported ranges.
+    package var clusterVersion = ClusterVersion.legacy
     package var startedAt: WallTime
     /// The latest range time and the highest term of the exported ranges.
     package var time = WallTime.zero
@@ -65,7 +64,7 @@ package struct BackupManifest: Equatable {
         guard let manifest = Self(lines), manifest.text == text else {
             throw StoreError(.corruption, path, "is damaged; use another backup")
         }
-        guard Self.clusterVersions.contains(manifest.clusterVersion) else {
+        guard manifest.clusterVersion <= VersionRange.supported.newest else {
             throw StoreError(
                 .newerFormat, path,
                 "has cluster version \(manifest.clusterVersion), which this release cannot read; "
@@ -82,7 +81,7 @@ package struct BackupManifest: Equatable {
         guard lines.count == 7 + Self.stores.count else { return nil }
         self.init(startedAt: WallTime(milliseconds: number(3)))
         cluster = String(lines[1].last ?? "")
-        clusterVersion = number(2)
+        clusterVersion = ClusterVersion(rawValue: number(2))
         time = WallTime(milliseconds: number(4))
         term = number(5)
         for index in files.indices {

@@ -46,7 +46,7 @@ extension BackupRequest {
                     .init(
                         node: address.node, number: number,
                         cluster: store.directory.identity.cluster.description,
-                        clusterVersion: BackupManifest.clusterVersions.upperBound,
+                        clusterVersion: max(state.version, store.directory.format),
                         end: state.descriptor.bounds.end, time: state.time, term: state.logTerm))
             }
         case .read(let number, let offset):

@@ -18,7 +18,8 @@ package struct RestoreTarget {
 
     /// Creates the directory of a single node. `load` puts the rows and returns the ranges.
     package func build(
-        cluster: ClusterID, node: NodeID, process: Int32, now: @escaping @Sendable () -> Instant,
+        cluster: ClusterID, node: NodeID, version: ClusterVersion, process: Int32,
+        now: @escaping @Sendable () -> Instant,
         _ load: (StateLoader) throws(StoreError) -> [AppliedState]
     ) throws(StoreError) {
         let folder = try StoreError.wrapping { () throws(FileError) in
@@ -30,6 +31,7 @@ package struct RestoreTarget {
         try requireEmpty(besides: folder)
         let directory = try DataDirectory(folder, newNode: node, process: process)
         try directory.join(cluster)
+        try directory.raiseFormat(to: version)
         try Self.fill(directory, load)
         // Opening the store creates the log.
         try NodeStore(NodeStoreOptions(directory: directory, now: now), loops: 2) { _ in [] }.stop()
