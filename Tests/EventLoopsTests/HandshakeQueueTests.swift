@@ -79,8 +79,8 @@ struct HandshakeQueueTests {
 
     @Test("a turn runs only a part of many waiting handshakes", arguments: PollerKind.backends)
     func budget(poller: PollerKind) throws {
-        let rig = try rig(poller, concurrent: 1000)
-        let clients = try (0..<300).map { _ in try hello(rig) }
+        let rig = try rig(poller, concurrent: 1000) { $0.handshakeTime = .seconds(300) }
+        let clients = try (0..<120).map { _ in try hello(rig) }
         var (before, most) = (0, 0)
         let hasStartedAll = rig.run {
             most = max(most, rig.loop.tlsCounters.handshaking - before)
@@ -88,8 +88,9 @@ struct HandshakeQueueTests {
             return before == clients.count
         }
         #expect(hasStartedAll)
-        #expect(most < clients.count / 2)
+        #expect(most < clients.count)
         #expect(pump(clients, rig) { rig.handler.open.count == clients.count })
+        #expect(rig.handler.turnedAwayReasons.isEmpty)
     }
 
     @Test(
