@@ -112,6 +112,24 @@ groups:
         annotations:
           summary: "RocksDB on {{ $labels.instance }} has reported errors."
           action: Check the disk and the kernel log, and then restart the node.
+      - alert: ApusReplicaFaulty
+        expr: increase(apus_replicas_diverged_total[1h]) + increase(apus_replicas_damaged_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A verification led by {{ $labels.instance }} found a replica that differs or is damaged."
+          action: Its log names the node. Check that node's disk and memory, and run apus ctl cluster verify.
+      - alert: ApusRangeUnresolved
+        expr: increase(apus_verifications_unresolved_total[1d]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A range led by {{ $labels.instance }} has a faulty replica that no majority can rebuild."
+          action: Start any node that is down, and run apus ctl cluster verify.
+      - alert: ApusStateDamaged
+        expr: apus_damaged_state_kept > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced a damaged state store."
+          action: Check the disk. Delete state/damaged once apus ctl cluster verify succeeds.
       - alert: ApusMemoryHigh
         expr: apus_memory_used_bytes / (apus_memory_limit_bytes > 0) > 0.8
         for: 5m

@@ -60,7 +60,7 @@ extension Problem {
             "node \(node.rawValue)"
         case .publish, .retainedList, .storedSessions, .connectedSessions, .snapshot, .health,
             .nodes, .ranges, .clusterInit, .recover, .changeRange, .balancer, .pauseBalancer,
-            .replicaCounts, .setVoters, .changeConfiguration:
+            .replicaCounts, .verifyRange, .setVoters, .changeConfiguration:
             nil
         }
     }

@@ -10,7 +10,7 @@ struct Apus: ParsableCommand {
         version: Release.versionWithCommit,
         subcommands: [
             ServeCommand.self, CheckCommand.self, PasswdCommand.self, APIKeyCommand.self,
-            BackupCommand.self, RestoreCommand.self,
+            BackupCommand.self, RestoreCommand.self, FsckCommand.self,
             HealthCommand.self, CtlCommand.self,
         ])
 }

@@ -114,6 +114,7 @@ enum Serve {
             SelfRestart.begin(log, "the other nodes have declared this node dead")
         }
         options.hasRecovered = { SelfRestart.begin(log, "range recovery has finished") }
+        options.restartAfterDamage = { SelfRestart.begin(log, $0) }
         options.hasLeft = {
             log.write(.notice, "other nodes have taken over; this node is leaving the cluster")
             _ = kill(getpid(), SIGTERM)

@@ -154,6 +154,7 @@ struct OpenAPITests {
         Exchange("transferRange", 200, ["inbox-1"], json: #"{"node": 1}"#),
         Exchange("transferRange", 409, ["inbox-1"], json: #"{"node": 2}"#),
         Exchange("transferRange", 400, ["inbox-1"], json: "{}"),
+        Exchange("verifyRange", 409, ["inbox-1"]), Exchange("showVerification", 409, ["inbox-1"]),
         Exchange("presplitStore", 200, json: #"{"store": "retain", "count": 6}"#),
         Exchange("openExport", 409, json: #"{"store": "inbox"}"#),
         Exchange("openExport", 400, json: #"{"store": "dist"}"#),

@@ -77,6 +77,8 @@ CALLS = {
     "listRanges": Call("viewer", "cluster", 200),
     "splitRange": Call("operator", "cluster", 404, {}),
     "transferRange": Call("operator", "cluster", 404, {"node": 1}),
+    "verifyRange": Call("operator", "cluster", 404),
+    "showVerification": Call("viewer", "cluster", 404),
     "presplitStore": Call("operator", "cluster", 200, {"store": "retain", "count": 1}),
     "showBalancer": Call("viewer", "cluster", 200),
     "pauseBalancer": Call("operator", "cluster", 204),

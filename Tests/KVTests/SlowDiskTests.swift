@@ -14,6 +14,8 @@ private final class StalledLogPort: StateStorePort {
     func release(_ checkpoint: Checkpoint) {}
     func install(_ range: RangeID, replacing bounds: KeyBounds?) { installs += 1 }
     func load(_ bounds: KeyBounds) {}
+    func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {}
+    func discardState(damagedIn range: RangeID) {}
     func remove(_ range: RangeID, _ bounds: KeyBounds) {}
 }
 

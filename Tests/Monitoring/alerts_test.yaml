@@ -147,6 +147,32 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_replicas_diverged_total{job="bad", instance="bad"}', values: 0+1x20}
+      - {series: 'apus_replicas_diverged_total{job="good", instance="good"}', values: 1x20}
+      - {series: 'apus_replicas_damaged_total{job="bad", instance="bad"}', values: 0x20}
+      - {series: 'apus_replicas_damaged_total{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusReplicaFaulty", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_verifications_unresolved_total{job="bad", instance="bad"}', values: 0+1x20}
+      - {series: 'apus_verifications_unresolved_total{job="good", instance="good"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusRangeUnresolved", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_damaged_state_kept{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_damaged_state_kept{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusStateDamaged", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_memory_used_bytes{job="bad", instance="bad"}', values: 90x20}
       - {series: 'apus_memory_used_bytes{job="good", instance="good"}', values: 90x20}
       - {series: 'apus_memory_limit_bytes{job="bad", instance="bad"}', values: 100x20}

@@ -139,6 +139,9 @@ let eventSamples: [(name: String, event: Event)] = [
     ("NODE_EVICTED", .node(.cluster(.evicted(member)))),
     ("QUORUM_LOST", .node(.cluster(.quorumLost(ranges: 1, total: 1, unreachable: [member])))),
     ("QUORUM_REGAINED", .node(.cluster(.quorumRegained(seconds: 1)))),
+    ("REPLICA_DIVERGED", .node(.verification(.diverged(range: "x", node: 1, logIndex: 1)))),
+    ("REPLICA_DAMAGED", .node(.verification(.damaged(range: "x", node: 1)))),
+    ("RANGE_UNRESOLVED", .node(.verification(.unresolved(range: "x", nodes: [1])))),
 ]
 
 private let member = ClusterEvent.Member(id: 1, name: "x", address: "x")

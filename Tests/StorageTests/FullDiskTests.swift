@@ -92,6 +92,8 @@ private final class SmallNode: LogPort, StateStorePort {
     func release(_ checkpoint: Checkpoint) {}
     func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64) {}
     func install(_ range: RangeID, replacing bounds: KeyBounds?) {}
+    func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {}
+    func discardState(damagedIn range: RangeID) {}
     func load(_ bounds: KeyBounds) {}
     func remove(_ range: RangeID, _ bounds: KeyBounds) {}
 

@@ -93,7 +93,7 @@ enum RangeEndpoint {
         return key
     }
 
-    private static func range(of request: AdminRequest) async throws(Problem) -> AdminRange {
+    static func range(of request: AdminRequest) async throws(Problem) -> AdminRange {
         let id = RangeNotation.range(request.parameters[0])
         guard let range = try await request.client.ranges().first(where: { $0.id == id }) else {
             throw .notFound("range '\(request.parameters[0])'")

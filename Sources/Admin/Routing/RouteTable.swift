@@ -29,6 +29,7 @@ package enum RouteTable {
         ClusterEndpoint.routes,
         RangeEndpoint.routes,
         PresplitEndpoint.routes,
+        VerificationEndpoint.routes,
         BalancerEndpoint.routes,
         ReplicaEndpoint.routes,
         VersionEndpoint.routes,

@@ -85,6 +85,11 @@ package struct NodeOptions: Sendable {
     package var nodeWasFenced: @Sendable () -> Void = {}
     /// Called instead of `nodeWasFenced` after a range recovery.
     package var hasRecovered: @Sendable () -> Void = {}
+    /// Restarts the process after the state store was found damaged. Called on any thread. If it is
+    /// nil, the process exits instead.
+    package var restartAfterDamage: (@Sendable (_ reason: String) -> Void)?
+    /// How often each range is verified. Zero disables the schedule.
+    package var verifyInterval = Duration.zero
     /// Called when other nodes have taken over this node's replicas, so that it can shut down
     /// gracefully.
     package var hasLeft: @Sendable () -> Void = {}
@@ -383,6 +388,7 @@ extension NodeOptions {
         if !host.isReplicated { sendBuffer.versions.activate(sendBuffer.versions.supported.newest) }
         host.epoch = epoch
         host.isClustered = isClustered
+        host.scheduleVerification(every: verifyInterval)
         if storePort != nil, epoch.rawValue > 1 {
             host.endedEpoch = LivenessEpoch(epoch.rawValue - 1)
         }

@@ -24,6 +24,7 @@ extension NodeOptions {
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
         rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
         zone = configuration.cluster.zone
+        verifyInterval = configuration.cluster.verifyInterval
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
         if configuration.gathersEvents == false { loops.gatherMax = .zero }
@@ -68,6 +69,7 @@ extension NodeOptions {
         let votersMax = votersMax
         var storage = NodeStoreOptions(directory: directory, now: boot)
         storage.syncInterval = configuration.syncInterval
+        storage.restart = restartAfterDamage
         let opened = try NodeStore(storage, loops: workers + 1) { node in
             // A joining node gets its ranges from the other nodes.
             guard begins else { return [] }
@@ -75,6 +77,9 @@ extension NodeOptions {
                 perStore: rangeCounts, node: node, workers: workers,
                 initialMembers: initialMembers,
                 votersMax: votersMax)
+        }
+        if let damage = opened.discardedDamage {
+            notice("the state store was damaged and is being rebuilt from other nodes: \(damage)")
         }
         // After `clusterInit`, save the member list, so that the next start does not reject this
         // data as unable to join.

@@ -30,6 +30,7 @@ extension WorkerShell {
         snapshot[.rocksCompactions] = metrics.rocks.runningCompactions
         snapshot[.rocksBlockCacheBytes] = metrics.rocks.blockCacheBytes
         snapshot[.rocksErrors] = metrics.rocks.backgroundErrors
+        snapshot[.damagedStateKept] = metrics.rocks.keepsDamagedFiles ? 1 : 0
     }
 
     private func fillLog(_ log: LogWriter, _ snapshot: inout MetricsSnapshot) {

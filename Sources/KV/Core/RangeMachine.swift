@@ -73,6 +73,9 @@ package protocol RangeMachine: AnyObject {
     var summary: [UInt8] { get }
     func load(summary: RawSpan)
 
+    /// The state that replica verification compares, at the range time `time`.
+    func comparedState(at time: WallTime) -> ComparedState
+
     /// The nearest key at or after `key` at which this machine can be split: between sessions,
     /// filters or topics, never inside one. Nil if there is none.
     func splitKey(near key: [UInt8]) -> [UInt8]?
@@ -147,6 +150,10 @@ extension RangeMachine {
     package func continueSplit(steps: Int, output: MachineOutput) -> Bool { true }
     package var summary: [UInt8] { [] }
     package func load(summary: RawSpan) {}
+    /// The summary and all rows by default.
+    package func comparedState(at time: WallTime) -> ComparedState {
+        ComparedState(summary: summary)
+    }
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
     ) {}

@@ -157,6 +157,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Recovery of ranges that have lost their majority: see `RecoveryMessage`.
     case recovery = 69
 
+    /// Between the replicas of a range, and to the cluster loop: see `VerificationMessage`.
+    case verification = 90
+
     /// Between the loops of one node: see `HomeMoveMessage`.
     case homeMove = 125
 

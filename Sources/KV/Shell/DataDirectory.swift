@@ -133,6 +133,10 @@ package final class DataDirectory: Sendable {
     /// The node addresses from the last node registry, used to find peers at startup. Empty until
     /// the first is saved.
     package func nodes() throws(StoreError) -> [NodeID: ListenAddress] {
+        try Self.nodes(in: path)
+    }
+
+    static func nodes(in path: String) throws(StoreError) -> [NodeID: ListenAddress] {
         let file = path + "/nodes"
         guard FileBytes.exists(file) else { return [:] }
         let bytes: [UInt8]
@@ -192,7 +196,7 @@ package final class DataDirectory: Sendable {
 
     /// Returns the directory's format version, or nil if it is new. A new directory must contain no
     /// foreign files.
-    private static func checkFormat(_ path: String) throws(StoreError) -> Int? {
+    static func checkFormat(_ path: String) throws(StoreError) -> Int? {
         let names: [String]
         let text: String
         do throws(FileError) {
@@ -225,7 +229,7 @@ package final class DataDirectory: Sendable {
         return version
     }
 
-    private static func readIdentity(_ path: String) throws(StoreError) -> Identity {
+    static func readIdentity(_ path: String) throws(StoreError) -> Identity {
         let file = path + "/identity"
         let bytes: [UInt8]
         do throws(FileError) {

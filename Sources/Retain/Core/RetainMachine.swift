@@ -428,6 +428,18 @@ package final class RetainMachine: RangeMachine {
         return writer.array
     }
 
+    /// Leaves out expired messages. They are deleted in slices, and those that expire together may
+    /// be in a different order on each replica.
+    package func comparedState(at time: WallTime) -> ComparedState {
+        ComparedState(summary: summary) { _, value in
+            var reader = ByteReader(value)
+            guard (try? reader.take(RetainKeys.valueHead - 8)) != nil,
+                let expiry = try? reader.readUInt64(value), expiry <= time.milliseconds
+            else { return value.byteCount }
+            return nil
+        }
+    }
+
     package func load(summary: RawSpan) {
         var reader = ByteReader(summary)
         lastVersion = max(lastVersion, (try? reader.readUInt64(summary)) ?? 0)

@@ -53,6 +53,8 @@ package struct RigOptions: Sendable {
     package var fanOut = FanOutLimits()
     /// If nil, no load is measured, and ranges change only when the test changes them.
     package var balancer: BalancerOptions?
+    /// How often each range is verified, or zero. Needs a disk.
+    package var verifyInterval = Duration.zero
     /// If nil, tenants are limited only by their settings.
     package var throttler: (any Throttler)?
 
@@ -186,6 +188,7 @@ package final class Rig {
         node.load = options.load
         node.fanOut = options.fanOut
         node.balancer = options.balancer
+        node.verifyInterval = options.verifyInterval
         if options.matchVisits > 0 { node.matchVisits = options.matchVisits }
         if let throttler = options.throttler { node.throttler = throttler }
         accounts = node.accounts

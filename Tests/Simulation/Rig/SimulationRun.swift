@@ -50,6 +50,7 @@ package final class SimulationRun {
     private var departures = 0
     private var takeovers = 0
     private var deaths = 0
+    private var hasVerificationFault = false
     private var leaderChanges: UInt64 = 0
     private let faultInjector: FaultInjector
     private var homeMover: HomeMover
@@ -69,6 +70,7 @@ package final class SimulationRun {
         parts.mimicsShell = options.nodes > 1
         parts.workers = options.workers
         if options.hasBalancer { parts.balancer = .eager() }
+        if seed % 2 == 1 { parts.verifyInterval = .seconds(1) }
         parts.hasDisk = options.stepsBetweenHomeMoves > 0
         parts.matchVisits = options.matchVisits
         parts.hostFaultPercent = options.hostFaultPercent
@@ -171,6 +173,7 @@ package final class SimulationRun {
         while step < options.steps {
             advance(isQuiet: false)
             for actor in actors { disturb(actor) }
+            checkVerifications()
         }
         var left = Self.quietStepsMax
         while left > 0, !isSettled {
@@ -186,7 +189,16 @@ package final class SimulationRun {
         if options.resubscribers > 0 { checkAdminViews() }
         checkFinalRetained()
         checkExpiredRemoved()
+        checkVerifications()
         return report()
+    }
+
+    /// No divergence is injected here, so any finding is a divergence of a real state machine or
+    /// a false alarm. Only the first is reported.
+    private func checkVerifications() {
+        guard !hasVerificationFault, let fault = rig.verificationFaults.first else { return }
+        hasVerificationFault = true
+        journal.fail(fault)
     }
 
     /// A slow consumer takes four messages at a time, so its backlog may need longer.
@@ -475,6 +487,7 @@ package final class SimulationRun {
         let ranges = rig.rigWorkers.first?.worker.client.map.all.count ?? 0
         let unknown = rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.outcomesUnknown) }
         report.counts = [
+            ("verifications", rig.verificationCounters.reduce(0) { $0 + Int($1.finished) }),
             ("steps", step), ("published", journal.sentCount),
             ("acknowledged", journal.acknowledgedCount), ("received", received),
             ("connections", connections), ("cuts", cuts), ("departures", departures),

@@ -25,6 +25,7 @@ extension AdminHandler {
         fillWork(&snapshot)
         fillNode(&snapshot)
         fillRanges(&snapshot)
+        fillVerification(&snapshot)
         fillMemory(&snapshot)
         worker.port.fill(&snapshot)
         fillTenants(&snapshot)

@@ -101,6 +101,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .nodeLeave(let node): changeNode(.leave(node), ticket)
         case .nodeRemove(let node, let isForced): removeNode(node, isForced: isForced, ticket)
         case .changeRange(let range, let change): changeRange(range, change, ticket)
+        case .verifyRange(let range, let begins): verifyRange(range, begins: begins, ticket)
         case .balancer: respond(ticket, .balancer(balancerStatus))
         case .pauseBalancer(let isPaused): pauseBalancer(isPaused, ticket)
         case .versions: respond(ticket, .versions(versions))

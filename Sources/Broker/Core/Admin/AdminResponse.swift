@@ -31,6 +31,7 @@ package enum AdminResponse: Equatable, Sendable {
     case ranges([AdminRange])
     case recovery(RecoveryResponse)
     case rangeChange(RangeChangeOutcome)
+    case verification(VerificationStatus)
     case balancer(AdminBalancerStatus)
     case versions(AdminVersions)
     case replicaCounts(AdminReplicaCounts)
@@ -198,6 +199,7 @@ extension AdminResponse {
         case diagnostic = 80
         case backup = 88
         case versions = 90
+        case verification = 94
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
@@ -226,6 +228,7 @@ extension AdminResponse {
         case .ranges: .ranges
         case .nodes: .nodes
         case .rangeChange: .rangeChange
+        case .verification: .verification
         case .balancer: .balancer
         case .versions: .versions
         case .replicaCounts: .replicaCounts
@@ -261,6 +264,7 @@ extension AdminResponse {
         case .recovery(let response): response.encode(into: &writer)
         case .configurationChanged(let outcome): outcome.encode(into: &writer)
         case .rangeChange(let outcome): outcome.encode(into: &writer)
+        case .verification(let status): status.encode(into: &writer)
         case .balancer(let status): status.encode(into: &writer)
         case .versions(let versions): versions.encode(into: &writer)
         case .replicaCounts(let counts): counts.encode(into: &writer)
@@ -324,6 +328,7 @@ extension AdminResponse {
         case .recovery: return .recovery(try RecoveryResponse(bytes, &reader))
         case .configurationChanged: return .configurationChanged(try StoredOutcome(bytes, &reader))
         case .rangeChange: return .rangeChange(try RangeChangeOutcome(bytes, &reader))
+        case .verification: return .verification(try VerificationStatus(bytes, &reader))
         case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
         case .versions: return .versions(try AdminVersions(bytes, &reader))
         case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))

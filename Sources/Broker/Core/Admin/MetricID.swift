@@ -42,6 +42,9 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case loops, memoryUsed, memoryLimit, queuedBytes
     // TLS.
     case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting
+    // Replica verification.
+    case verifications, verificationsIncomplete, verificationsUnresolved
+    case replicasDiverged, replicasDamaged, damagedStateKept
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -275,6 +278,23 @@ package enum MetricTable {
             "Memory used by RocksDB's block cache."),
         MetricDescriptor(
             .rocksErrors, "rocksdb_errors", .counter, "Errors in RocksDB's background work."),
+        MetricDescriptor(
+            .verifications, "verifications", .counter, "Verifications of ranges led by this node."),
+        MetricDescriptor(
+            .verificationsIncomplete, "verifications_incomplete", .counter,
+            "Verifications that found no fault, but in which a replica gave no checksum."),
+        MetricDescriptor(
+            .verificationsUnresolved, "verifications_unresolved", .counter,
+            "Verifications that found a fault that no sound majority can repair."),
+        MetricDescriptor(
+            .replicasDiverged, "replicas_diverged", .counter,
+            "Replicas that a verification found to differ from the majority."),
+        MetricDescriptor(
+            .replicasDamaged, "replicas_damaged", .counter,
+            "Replicas whose files a verification found damaged."),
+        MetricDescriptor(
+            .damagedStateKept, "damaged_state_kept", .gauge,
+            "1 from the replacement of a damaged state store until state/damaged is deleted."),
     ]
 
     private static let eventRows = [

@@ -71,6 +71,9 @@ package enum NodeRequest: Equatable, Sendable {
     /// Splits a range or transfers its leadership. Sent to the worker that leads the range; any
     /// other worker responds with the leader's address.
     case changeRange(RangeID, AdminRangeChange)
+    /// Shows the verification of a range, and first starts one if `begins` is set. Like
+    /// `changeRange`, it is sent to the worker that leads the range.
+    case verifyRange(RangeID, begins: Bool)
     /// The load of every loop and the balancer's recent decisions.
     case balancer
     /// Pauses or resumes the balancer on all nodes.
@@ -163,6 +166,7 @@ extension NodeRequest {
         case diagnostic = 80
         case backup = 88
         case versions = 90, finalize
+        case verifyRange = 94
         case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
@@ -204,6 +208,7 @@ extension NodeRequest {
         case .nodeLeave: .nodeLeave
         case .nodeRemove: .nodeRemove
         case .changeRange: .changeRange
+        case .verifyRange: .verifyRange
         case .balancer: .balancer
         case .pauseBalancer: .pauseBalancer
         case .versions: .versions
@@ -280,6 +285,9 @@ extension NodeRequest {
             change.encode(into: &writer)
         case .versions: break
         case .finalize(let version): writer.append(version.rawValue)
+        case .verifyRange(let range, let begins):
+            writer.append(rangeID: range)
+            writer.append(flag: begins)
         case .pauseBalancer(let isPaused): writer.append(flag: isPaused)
         case .setVoters(let store, let count):
             writer.append(store.rawValue)
@@ -366,6 +374,8 @@ extension NodeRequest {
             .nodeRemove(NodeID(try reader.readUInt64(bytes)), isForced: try reader.flag(bytes))
         case .changeRange:
             .changeRange(try reader.readRangeID(bytes), try AdminRangeChange(bytes, &reader))
+        case .verifyRange:
+            .verifyRange(try reader.readRangeID(bytes), begins: try reader.flag(bytes))
         case .balancer: .balancer
         case .versions: .versions
         case .finalize: .finalize(ClusterVersion(rawValue: try reader.readUInt8(bytes)))

@@ -46,6 +46,7 @@ extension Worker {
         case .nodeMoved: receiveMove(body)
         case .ticketSecrets: port.ticketSecretsReceived(body)
         case .homeMove: receiveHomeMove(body, from: sender)
+        case .verification: receiveVerification(body, from: sender)
         case .recovery: receiveRecovery(body, from: sender)
         case .ownerResyncRequest: announceOwners(body)
         case .bootstrap:

@@ -218,7 +218,7 @@ package final class InboxMachine: RangeMachine {
                 .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,
                 .ticketSecrets,
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
-                .loadUpdate, .loadRelay, .balancerDecision,
+                .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:
                 break
             }

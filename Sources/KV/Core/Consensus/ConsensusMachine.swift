@@ -173,6 +173,8 @@ package final class ConsensusMachine {
             receive(try ReconfigureRequest(body, reader: &reader))
         } else if kind == .snapshotUnused {
             endReceiving(try reader.readRangeID(body), .refused)
+        } else if kind == .verification {
+            retireDiverged(try VerificationMessage(body))
         } else if kind == .homeMove {
             try receive(try HomeMoveMessage(body), from: home)
         } else if kind == .replicaStopped {

@@ -34,6 +34,18 @@ package final class LayeredEngine: Engine {
     /// The memory used by the changes since the last freeze.
     package var byteCount: Int { top.byteCount }
 
+    /// Copies the changes since the last freeze, in the layout of `ChecksumRequest.changes`.
+    func copyChanges(_ bounds: KeyBounds) -> [UInt8] {
+        var writer = ByteWriter(capacity: 256)
+        top.scanChanges(bounds) { key, value in
+            writer.append(lengthPrefixed32: key)
+            writer.append(value == nil ? 0 : 1)
+            if let value { writer.append(lengthPrefixed32: RawSpan(_unsafeBytes: value)) }
+            return true
+        }
+        return writer.array
+    }
+
     /// Returns the changes to be written to the store. Later changes go into a new layer.
     func freeze() -> MemoryEngine {
         invariant(frozen == nil, "cannot freeze a layer while the previous one is being written")

@@ -80,8 +80,10 @@ struct Checkpointer: ~Copyable {
     var layerBytesMax = RangeLimits.layerBytesMax
     /// The replicas that are moving from and to this worker.
     var moves = HomeMoves()
+    /// The checksums that the store is computing, and the verifications that they belong to.
+    let verifier = ReplicaVerifier()
     /// The interface to the state store, or nil if state is kept only in memory.
-    private let storePort: (any StateStorePort)?
+    let storePort: (any StateStorePort)?
     /// The engines layered over the state store, indexed by the store's raw value minus one.
     private let layers: [LayeredEngine]
     /// The checkpoint that is being written.
@@ -123,6 +125,11 @@ struct Checkpointer: ~Copyable {
 
     mutating func cancelReads(of range: RangeID) {
         openReads = openReads.filter { $0.value.range != range }
+    }
+
+    /// Copies the changes to a range that no checkpoint has begun to write.
+    func copyChanges(of range: RangeDescriptor) -> [UInt8] {
+        layers[Int(range.id.store.rawValue) - 1].copyChanges(range.bounds)
     }
 
     // MARK: Writing checkpoints

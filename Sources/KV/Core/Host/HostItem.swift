@@ -14,6 +14,9 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     /// Starts a node epoch: node u64, epoch u64. The `system` range decides this. In other ranges
     /// the item tells that node's replica the current range time (`RangeClock`).
     case begin = 5
+    /// Makes every replica compute a checksum of its state: node epoch u64, number u64. Alone in
+    /// its entry.
+    case verify = 8
     /// Not in the log: a `Query`.
     case query = 64
     /// Not in the log: kind of message u8, then a `MachineMessage`.

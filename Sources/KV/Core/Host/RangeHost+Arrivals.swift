@@ -35,6 +35,8 @@ extension RangeHost {
                 try receiveSilence(body)
             } else if kind == .recovery {
                 try receiveRecovery(body)
+            } else if kind == .verification {
+                try receiveVerification(body, from: sender)
             } else if kind == .homeMove {
                 try receiveHomeMove(body, from: sender)
             } else if kind == .replicaForgotten {

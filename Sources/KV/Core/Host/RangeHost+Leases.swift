@@ -53,7 +53,8 @@ extension RangeHost {
         }
         if placement.isPlacementDue(at: now) { placeReplicas() }
         if placement.isReportDue(at: now) { reportRanges() }
-        leasesDue = min(leasesDue, placement.nextDue)
+        if verifier.nextDue <= now { runVerifier() }
+        leasesDue = min(leasesDue, placement.nextDue, verifier.nextDue)
     }
 
     private func requestLease(_ replica: RangeReplica) {

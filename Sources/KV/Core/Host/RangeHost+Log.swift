@@ -36,7 +36,9 @@ extension RangeHost {
             return refuse(item, RawSpan(_unsafeBytes: bytes), .notLeader)
         }
         // A split gets its own entry, because a replica may have to pause before applying it.
-        if item.kind == .split { propose(replica) }
+        // A verification may start a checkpoint, which must not contain half an entry.
+        let isAlone = item.kind == .split || item.kind == .verify
+        if isAlone { propose(replica) }
         let time = time(of: replica)
         if replica.draft.isEmpty {
             let version = max(replica.version, sendBuffer.versions.active)
@@ -50,7 +52,7 @@ extension RangeHost {
         HostItem.append(item.kind, from: item.from, to: &replica.draft) {
             $0.append(bytes)
         }
-        if item.kind == .split || replica.draft.count >= RangeLimits.entryBytesMax {
+        if isAlone || replica.draft.count >= RangeLimits.entryBytesMax {
             propose(replica)
         }
     }
@@ -160,6 +162,7 @@ extension RangeHost {
             switch kind {
             case .commands: return try applyCommands(bytes, &reader, from: sender, replica)
             case .due: applyDue(replica)
+            case .verify: try applyVerify(bytes, &reader, from: sender, replica)
             case .split: try applySplit(bytes, &reader, replica)
             case .fence: try applyFence(bytes, &reader, replica)
             case .begin:

@@ -148,6 +148,7 @@ extension RangeHost {
         let range = old.descriptor.id
         refuseWaiting(old)
         checkpointer.cancelReads(of: range)
+        verifier.forget(range)
         replicas.removeAll { $0 === old }
         replicaByID[range] = nil
         homeChanges += 1

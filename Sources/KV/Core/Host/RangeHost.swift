@@ -226,6 +226,7 @@ package final class RangeHost {
         replicas.append(replica)
         replicaByID[replica.descriptor.id] = replica
         wakeBalancer()
+        if verifier.schedule.isEnabled { wakeVerifier() }
     }
 
     // MARK: Turn
@@ -327,7 +328,7 @@ package final class RangeHost {
     /// Processes one item and returns its cost against the turn's budget.
     private func process(_ item: HostItem, of replica: RangeReplica) -> Int {
         switch item.kind {
-        case .commands, .due, .split, .fence, .begin:
+        case .commands, .due, .split, .verify, .fence, .begin:
             if consensus == nil { return commit(item, to: replica) }
             collect(item, of: replica)
         case .query: ask(item, replica)

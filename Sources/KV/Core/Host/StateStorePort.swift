@@ -17,6 +17,11 @@ package protocol StateStorePort: AnyObject {
     func load(_ bounds: KeyBounds)
     /// Removes a range; `completeRemoval` follows.
     func remove(_ range: RangeID, _ bounds: KeyBounds)
+    /// Computes a range's checksum from the rows that the checkpoints requested so far leave in the
+    /// store; `completeChecksum` follows.
+    func computeChecksum(_ request: ChecksumRequest, ticket: UInt64)
+    /// Restarts the node with an empty state store, because its files are damaged.
+    func discardState(damagedIn range: RangeID)
     /// Whether the disk is so full that no optional checkpoint should be written.
     var isDiskFull: Bool { get }
 }

@@ -136,6 +136,18 @@ extension LaneTable {
         }
     }
 
+    /// Encodes the part that verification compares. Holds are local to a node, and a result of dist
+    /// may depend on how far the replica has swept fenced routes.
+    func encodeNumbers(into writer: inout ByteWriter) {
+        for (node, epoch) in floors.sorted(by: { $0.key < $1.key }) {
+            for number in [node.rawValue, epoch.rawValue] { writer.append(bigEndian: number) }
+        }
+        for (id, lane) in lanes.sorted(by: { $0.key < $1.key }) {
+            let numbers = [id.node.rawValue, id.epoch.rawValue, UInt64(id.worker.rawValue)]
+            for number in numbers + [lane.next] { writer.append(bigEndian: number) }
+        }
+    }
+
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
         let floorCount = Int(try reader.readUInt32(bytes))

@@ -67,6 +67,14 @@ package struct LogRecovery: Sendable {
     package var damage: [Damage] = []
     package var cut: Cut?
 
+    /// Marks every replica that has held entries as damaged, because the state that its log
+    /// continues from is gone.
+    package mutating func abandonReplicas() {
+        for index in ranges.indices where !ranges[index].hasVotedOnly {
+            ranges[index].isDamaged = true
+        }
+    }
+
     /// Whether data is permanently lost: a damaged range has no other replica. Damaged replicas of
     /// larger groups are removed instead, and the node rejoins those groups (`ConsensusMachine`).
     package func isFinal(for states: [AppliedState], on node: NodeID) -> Bool {

@@ -119,6 +119,18 @@ package final class NodeRegistryMachine: RangeMachine {
         }
     }
 
+    /// Compares the registry instead of its rows, whose layout depends on the release that wrote
+    /// them.
+    package func comparedState(at time: WallTime) -> ComparedState {
+        var writer = ByteWriter(capacity: 256)
+        for (node, known) in nodeRegistry.nodes.sorted(by: { $0.key < $1.key }) {
+            writer.append(bigEndian: node.rawValue)
+            known.encode(into: &writer)
+        }
+        nodeRegistry.settings.encode(into: &writer)
+        return ComparedState(summary: writer.array) { _, _ in nil }
+    }
+
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
         notifyLoops(output)
     }

@@ -30,9 +30,10 @@ extension RangeHost {
         changes.takeResults(for: requester)
     }
 
-    /// Whether a split or a transfer of a local range is in progress.
+    /// Whether a split, a transfer or a repair of a local range is in progress.
     package func isChanging(_ range: RangeID) -> Bool {
         changes[range] != nil || replicaByID[range].map(splits.isPaused) == true
+            || verifier.diverged[range] != nil
     }
 
     /// Requests a split in the middle, and discards its outcome. Returns false if it is refused.

@@ -19,6 +19,8 @@ package struct NodeStoreOptions: Sendable {
     package var syncInterval = Duration.zero
     /// A monotonic clock.
     package var now: @Sendable () -> Instant
+    /// Restarts the process after the state store was found damaged: see `StateRepair`.
+    package var restart: (@Sendable (_ reason: String) -> Void)?
 
     package init(directory: DataDirectory, now: @escaping @Sendable () -> Instant) {
         self.directory = directory
@@ -52,6 +54,12 @@ package final class NodeStore: RangeSource, Sendable {
     let snapshots: SnapshotThread
     /// The thread that reads the state for backups.
     package let exports: ExportThread
+    private let checksums: ChecksumThread
+    let repair: StateRepair
+    /// The damage for which the state store was replaced at this start, if any.
+    package let discardedDamage: String?
+    /// Whether the files of a damaged state store were on disk at the start.
+    private let keepsDamagedFiles: Bool
     private let options: NodeStoreOptions
     /// The loops that have ranges: all but the cluster loop.
     private let workerCount: Int
@@ -78,7 +86,9 @@ package final class NodeStore: RangeSource, Sendable {
         self.options = options
         workerCount = loops - 1
         directory = options.directory
-        state = try RocksStateStore(directory.statePath, options.rocks)
+        repair = StateRepair(directory, restart: options.restart)
+        (state, discardedDamage) = try repair.open(options.rocks)
+        keepsDamagedFiles = repair.keepsDamagedFiles
         let disk = FileDisk(folder: directory.logPath)
         let isMarked = try AppliedState.isMarked(state)
         // The log is created before the state is marked, so a marked state always has a log.
@@ -90,9 +100,11 @@ package final class NodeStore: RangeSource, Sendable {
         }
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
-        checkpoints = StateReader(state, threadCount: 1, queueLimit: 4 * loops + 1)
-        snapshots = SnapshotThread(state)
         exports = ExportThread(state, now: options.now)
+        checkpoints = StateReader(
+            state, threadCount: 1, queueLimit: (4 + VerificationLimits.checksumsMax) * loops + 1)
+        snapshots = SnapshotThread(state, repair)
+        checksums = ChecksumThread(workers: workerCount)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
@@ -102,7 +114,9 @@ package final class NodeStore: RangeSource, Sendable {
             as: LogIdentity(
                 cluster: directory.identity.cluster, node: directory.identity.node),
             segmentBytesMax: options.segmentBytesMax)
-        recovery = opened.recovery
+        var recovered = opened.recovery
+        if discardedDamage != nil { recovered.abandonReplicas() }
+        recovery = recovered
         var found = try AppliedState.all(in: state)
         if let damage = opened.recovery.damage.first,
             opened.recovery.isFinal(for: found, on: directory.identity.node)
@@ -160,7 +174,7 @@ package final class NodeStore: RangeSource, Sendable {
                 bounds.start = next
             }
         } catch {
-            exitProcess(because: "\(applied.descriptor.id) cannot be read: \(error)")
+            repair.fail("\(applied.descriptor.id) cannot be read", error)
         }
     }
 
@@ -168,17 +182,17 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// Queues a read. Returns false if the queue is full.
     func read(_ keys: [[UInt8]], for worker: WorkerIndex, ticket: UInt64) -> Bool {
-        reader.get(keys) { [responses] result in
+        reader.get(keys) { [responses, repair] result in
             switch result {
             case .success(let values): responses.put(.values(values), worker: worker, token: ticket)
             // Reporting the value as absent would lose data.
-            case .failure(let error): exitProcess(because: "stored state cannot be read: \(error)")
+            case .failure(let error): repair.fail("stored state cannot be read", error)
             }
         }
     }
 
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
-        let isTaken = checkpoints.run { [responses] store in
+        let isTaken = checkpoints.run { [responses, repair] store in
             do throws(StoreError) {
                 try store.ingest { writer in
                     checkpoint.forEachRow { key, value in
@@ -190,11 +204,27 @@ package final class NodeStore: RangeSource, Sendable {
                     }
                 }
             } catch {
-                exitProcess(because: "a checkpoint cannot be written: \(error)")
+                repair.fail("a checkpoint cannot be written", error)
             }
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
+    }
+
+    func computeChecksum(_ request: ChecksumRequest, for worker: WorkerIndex, ticket: UInt64) {
+        // Take the view on the checkpoint thread, after the earlier checkpoints and before later
+        // ones.
+        let isTaken = checkpoints.run { [state, checksums, responses] _ in
+            checksums.compute(request, view: state.snapshot(of: .all)) {
+                responses.put(.checksum($0), worker: worker, token: ticket)
+            }
+        }
+        invariant(isTaken, "the checkpoint queue is full")
+    }
+
+    func discardState(damagedIn range: RangeID) {
+        let error = StoreError(.corruption, directory.statePath, "a block has a wrong checksum")
+        snapshots.run { [repair] _ in repair.fail("\(range) cannot be verified", error) }
     }
 
     func release(_ checkpoint: Checkpoint) {
@@ -278,8 +308,9 @@ package final class NodeStore: RangeSource, Sendable {
             metrics.replicationLag = lag
             metrics.links = links
         }
-        _ = reader.run { [state, sharedMetrics] _ in
-            let rocks = state.metrics
+        _ = reader.run { [state, sharedMetrics, repair, keepsDamagedFiles] _ in
+            var rocks = state.metrics
+            rocks.keepsDamagedFiles = keepsDamagedFiles && repair.keepsDamagedFiles
             sharedMetrics.withLock { $0.rocks = rocks }
         }
     }
@@ -290,6 +321,7 @@ package final class NodeStore: RangeSource, Sendable {
         snapshots.stop()
         exports.stop()
         checkpoints.stop()
+        checksums.stop()
         reader.stop()
     }
 }

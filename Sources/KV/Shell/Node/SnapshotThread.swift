@@ -10,15 +10,19 @@ final class SnapshotThread: @unchecked Sendable {
     // Safe to share: only the one thread touches the stage.
     private let stage: SnapshotStage
     private let thread = BlockingPool(threadCount: 1, queueLimit: 1_024)
+    private let repair: StateRepair
 
-    init(_ store: any StateStore) { stage = SnapshotStage(store) }
+    init(_ store: any StateStore, _ repair: StateRepair) {
+        stage = SnapshotStage(store)
+        self.repair = repair
+    }
 
     func run(_ job: @escaping @Sendable (SnapshotStage) throws(StoreError) -> Void) {
         let isTaken = thread.submit { [self] in
             do throws(StoreError) {
                 try job(stage)
             } catch {
-                exitProcess(because: "a snapshot cannot be read or written: \(error)")
+                repair.fail("a snapshot cannot be read or written", error)
             }
         }
         invariant(isTaken, "the snapshot queue is full despite `SnapshotLimits`")

@@ -19,6 +19,7 @@ package final class StateStoreClient: StateStorePort {
         case installed(RangeID, AppliedState?)
         case rows(StateRows)
         case removed(RangeID)
+        case checksum(ChecksumResult)
     }
 
     /// A read that is waiting for room in the store's queue.
@@ -59,6 +60,12 @@ package final class StateStoreClient: StateStorePort {
         store.remove(range, bounds, for: worker)
     }
 
+    package func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {
+        store.computeChecksum(request, for: worker, ticket: ticket)
+    }
+
+    package func discardState(damagedIn range: RangeID) { store.discardState(damagedIn: range) }
+
     /// Delivers the results that have arrived since the last call.
     package func deliver(to host: RangeHost) {
         store.responses.take(worker) { ticket, response in
@@ -69,6 +76,7 @@ package final class StateStoreClient: StateStorePort {
             case .installed(let range, let state): host.completeInstall(range, state)
             case .rows(let rows): host.completeLoad(rows)
             case .removed(let range): host.completeRemoval(range)
+            case .checksum(let result): host.completeChecksum(ticket, result)
             }
         }
         retry()

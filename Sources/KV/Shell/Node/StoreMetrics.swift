@@ -18,4 +18,6 @@ package struct RocksMetrics: Sendable {
     package var runningCompactions: UInt64 = 0
     package var blockCacheBytes: UInt64 = 0
     package var backgroundErrors: UInt64 = 0
+    /// See `StateRepair`.
+    package var keepsDamagedFiles = false
 }

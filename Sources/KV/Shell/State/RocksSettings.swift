@@ -15,7 +15,6 @@ struct RocksSettings: ~Copyable {
         cache = rocksdb_cache_create_lru(limits.cacheBytes)
         setTables(limits)
         setMerging(limits)
-        rocksdb_options_set_create_if_missing(options, 1)
         rocksdb_options_set_max_open_files(options, Int32(limits.openFilesMax))
         // The memtable is never written to: see `RocksStateStore`.
         rocksdb_options_set_write_buffer_size(options, 64 << 10)
@@ -63,13 +62,20 @@ struct RocksSettings: ~Copyable {
         rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
     }
 
-    func open(_ path: String) throws(StoreError) -> OpaquePointer {
+    func open(_ path: String, isReadOnly: Bool = false) throws(StoreError) -> OpaquePointer {
         let logs = try? Directory.createUnique(prefix: Self.memoryFolder + "/apus-")
         // The options outlive this call, and may still name the directory of an earlier one.
         rocksdb_options_set_db_log_dir(options, logs ?? "")
         defer { logs.map(Self.forget) }
-        guard let database = try RocksProblem.check(path, { rocksdb_open(options, path, $0) })
-        else { throw StoreError(.inputOutput, path, "cannot be opened") }
+        rocksdb_options_set_create_if_missing(options, isReadOnly ? 0 : 1)
+        let opened = try RocksProblem.check(path) { problem -> OpaquePointer? in
+            isReadOnly
+                ? rocksdb_open_for_read_only(options, path, 0, problem)
+                : rocksdb_open(options, path, problem)
+        }
+        guard let database = opened else {
+            throw StoreError(.inputOutput, path, "cannot be opened")
+        }
         return database
     }
 

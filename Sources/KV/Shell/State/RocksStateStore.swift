@@ -25,6 +25,14 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         reading = rocksdb_readoptions_create()
     }
 
+    /// Opens an existing database without changing any of its files.
+    package init(readOnly path: String) throws(StoreError) {
+        self.path = path
+        settings = RocksSettings(RocksOptions())
+        database = try settings.open(path, isReadOnly: true)
+        reading = rocksdb_readoptions_create()
+    }
+
     deinit {
         rocksdb_readoptions_destroy(reading)
         rocksdb_close(database)

@@ -132,4 +132,7 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case nodeEvicted
     case quorumLost
     case quorumRegained
+    case replicaDiverged
+    case replicaDamaged
+    case rangeUnresolved
 }

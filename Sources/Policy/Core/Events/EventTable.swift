@@ -161,6 +161,9 @@ package enum EventTable {
         row(.nodeEvicted, "NODE_EVICTED", .node, .notice),
         row(.quorumLost, "QUORUM_LOST", .node, .error),
         row(.quorumRegained, "QUORUM_REGAINED", .node, .warning),
+        row(.replicaDiverged, "REPLICA_DIVERGED", .node, .error),
+        row(.replicaDamaged, "REPLICA_DAMAGED", .node, .error),
+        row(.rangeUnresolved, "RANGE_UNRESOLVED", .node, .error),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -75,6 +75,8 @@ package struct LogFolder: Sendable {
         if record.event.kind == .balancerDecision { return Self.line(record) }
         // Each change of the cluster happens once, and a summary would lose the node's name.
         if case .node(.cluster) = record.event { return Self.line(record) }
+        // A summary would lose the range and the node.
+        if case .node(.verification) = record.event { return Self.line(record) }
         // A summary would lose who changed what.
         if case .node(.audit(let audit)) = record.event, !audit.isFoldable {
             return Self.line(record)

@@ -12,6 +12,7 @@ public enum NodeEvent: Equatable, Sendable {
     case overloadEnded(resource: String)
     case balancerDecision(BalancerEvent)
     case cluster(ClusterEvent)
+    case verification(VerificationEvent)
     /// A range that lost its quorum was recovered from this node's replica. Entries after
     /// `lastIndex` are lost. An index of 0 means that no replica survived and the range restarts
     /// empty.
@@ -47,6 +48,7 @@ public enum NodeEvent: Equatable, Sendable {
             )
         case .balancerDecision(let decision): decision.described
         case .cluster(let event): event.described
+        case .verification(let event): event.described
         case .overloadEnded(let resource):
             (.overloadEnded, [("resource", .text(resource))])
         case .rangeRecovered(let range, let lastIndex):

@@ -92,6 +92,11 @@ package enum OptionTable {
             "The failure domain of this node, such as a rack or an availability zone. The "
                 + "replicas and voters of each range are spread over as many zones as possible.",
             where: { Configuration.Cluster.isZone($0) }),
+        .duration(
+            "cluster.verifyInterval", \.cluster.verifyInterval, .zero...(.seconds(365 * 86_400)),
+            .restart,
+            "How often the replicas of each range that this node leads are read and compared. "
+                + "0 disables the schedule."),
         .integer(
             "cluster.ranges.inbox", \.cluster.inboxRanges, 0...1_024, zero: "auto", .restart,
             "Number of ranges for sessions at the first start of a cluster or single node. "

@@ -96,6 +96,13 @@ package final class SystemMachine: RangeMachine {
         configuration.load(key: key.extracting(1..<key.byteCount).array, value: value.array)
     }
 
+    package func comparedState(at time: WallTime) -> ComparedState {
+        ComparedState(summary: registry.comparedState(at: time).summary) { key, value in
+            var reader = ByteReader(key)
+            return (try? reader.readUInt8(key)) == Self.configurationTag ? value.byteCount : nil
+        }
+    }
+
     /// The host calls this when the machine is completely loaded, from disk or from a snapshot.
     package func rangeChanged(_ descriptor: RangeDescriptor) {
         if registry.nodeRegistry.isAlive(node, epoch) { isCurrent = true }

@@ -52,6 +52,8 @@ package struct ClusterPlan: Sendable {
     var steps: Int
     /// How many times each worker proposes commands per 100 steps.
     var load: Int
+    /// Whether ranges are verified during the faults, and a divergence is injected at the end.
+    var verifies: Bool { seed % 2 == 1 }
     package var faults: [ClusterFault]
     /// The fault schedule, sorted by step.
     var events: [(step: Int, fault: ClusterFault)] = []

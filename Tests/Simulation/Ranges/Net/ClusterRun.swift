@@ -28,6 +28,8 @@ package final class ClusterRun {
     private var barriers = BarrierCheck()
     /// The step until which replicas are moved between workers.
     private var homesMoveUntil = 0
+    /// Whether a divergence has been injected.
+    private var hasDiverged = false
     /// The phases of a move in which a process is to be crashed.
     private var moveCrashPoints: [HomeMovePhase] = []
     /// The process of each node in the previous step, used to detect processes that have exited.
@@ -56,6 +58,7 @@ package final class ClusterRun {
             node.nanosecondsPerStep = 950_000 + random.below(100_001)
             node.layerBytesMax = 256 << random.below(6)
             node.logMemoryMax = 1_024 << random.below(5)
+            if plan.verifies { node.verifyInterval = .milliseconds(250) }
         }
         self.random = random
     }
@@ -68,6 +71,7 @@ package final class ClusterRun {
         }
         heal()
         finish()
+        if plan.verifies, plan.nodes > 2, !hasFailed { divergeAndRepair() }
         if plan.nodes > 2, !hasFailed { endWithout(net.nodes[random.below(plan.nodes)]) }
         check(atEnd: last)
         report.failures = net.faults + check.faults + workload.faults + report.failures
@@ -112,6 +116,10 @@ package final class ClusterRun {
         for worker in process.workers {
             report.checkpoints += Int(worker.host.metrics.checkpoints)
             report.homeMoves += Int(worker.host.metrics.homeMoves)
+            let counters = worker.host.verificationCounters
+            if !hasDiverged, counters.hasFaults {
+                report.failures.append("verification found a fault in equal replicas")
+            }
         }
         report.counts[.split, default: 0] += Self.splits(of: process)
         report.snapshots += Int(process.consensus.metrics.snapshotsInstalled)
@@ -351,6 +359,7 @@ package final class ClusterRun {
             node.syncLatency = 1
             node.disk.operationsUntilCrash = nil
             node.layerBytesMax = 256
+            node.verifyInterval = .zero
             if node.process == nil { net.start(node) }
         }
         for _ in 0..<1_000 where isMovingHomes { turn() }
@@ -385,6 +394,16 @@ package final class ClusterRun {
                     + (isFenced ? "" : ", fenced epochs still have lanes"))
             report.failures += members.differences(net)
         }
+    }
+
+    private func divergeAndRepair() {
+        let hosts = net.alive.flatMap { $0.process?.workers.map(\.host) ?? [] }
+        if hosts.contains(where: \.verificationCounters.hasFaults) { return }
+        hasDiverged = true
+        var verification = VerificationCheck(net) { self.turn() }
+        var source = SeededRandom(seed: random.next())
+        verification.divergeAndRepair(&source)
+        report.failures += verification.faults
     }
 
     /// Stops one node of the idle cluster permanently. The other nodes must detect it and make

@@ -32,6 +32,7 @@ package final class NodeProcess {
                 storePort: storePort)
             host.epoch = LivenessEpoch(node.epoch)
             host.splitStepsPerTurn = 2
+            host.scheduleVerification(every: node.verifyInterval)
             host.makeMachine = { _ in JournalMachine() }
             if node.epoch > 1 { host.endedEpoch = LivenessEpoch(node.epoch - 1) }
         }

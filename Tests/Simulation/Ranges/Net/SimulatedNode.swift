@@ -19,6 +19,14 @@ package final class SimulatedNode {
     var pausedUntil = 0
     /// The size of in-memory changes, in bytes, above which a checkpoint starts.
     var layerBytesMax = 4_096
+    /// How often the node verifies each range that it leads, or zero.
+    var verifyInterval = Duration.zero {
+        didSet {
+            for worker in process?.workers ?? [] {
+                worker.host.scheduleVerification(every: verifyInterval)
+            }
+        }
+    }
     /// The memory limit for log entries that other replicas may still need, in bytes.
     var logMemoryMax = 64 << 10
     /// The number of steps that a sync takes.

@@ -57,6 +57,7 @@ package final class SimulatedStateStorePort: StateStorePort {
         case install(RangeID, KeyBounds?)
         case remove(RangeID, KeyBounds)
         case load(KeyBounds)
+        case checksum(ChecksumScan, ticket: UInt64)
         /// Reports the completion of an earlier job to the host.
         case tell((RangeHost) -> Void)
     }
@@ -68,6 +69,9 @@ package final class SimulatedStateStorePort: StateStorePort {
     /// The step of the worker's last turn.
     private var step = 0
     var delayMax = 20
+    /// The checksums that take their view of the store once the pending checkpoint is written.
+    private var checksumsWaiting: [(request: ChecksumRequest, ticket: UInt64)] = []
+    private var isIngesting = false
     package var isDiskFull = false
 
     package var isIdle: Bool { jobs.isEmpty }
@@ -82,7 +86,35 @@ package final class SimulatedStateStorePort: StateStorePort {
         add(.read(keys.map { [range.rawValue] + $0 }, ticket: ticket))
     }
 
-    package func write(_ checkpoint: Checkpoint) { add(.ingest(checkpoint)) }
+    package func write(_ checkpoint: Checkpoint) {
+        isIngesting = true
+        add(.ingest(checkpoint))
+    }
+
+    package func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {
+        if isIngesting { return checksumsWaiting.append((request, ticket)) }
+        add(.checksum(ChecksumScan(request, view: store.snapshot(of: .all)), ticket: ticket))
+    }
+
+    /// Flips a bit at the end of every stored row whose value ends with `ending`. Returns whether
+    /// there was one.
+    package func corruptRows(endingWith ending: [UInt8]) -> Bool {
+        var rows: [(key: [UInt8], value: [UInt8])] = []
+        store.forEachRow(in: KeyBounds(start: [1], end: nil)) { key, value in
+            var changed = value.array
+            guard changed.reversed().starts(with: ending.reversed()) else { return }
+            changed[changed.count - 1] ^= 1
+            rows.append((key.array, changed))
+        }
+        store.ingest { writer in
+            for row in rows { writer.put(row.key.span.bytes, row.value.span.bytes) }
+        }
+        return !rows.isEmpty
+    }
+
+    package func discardState(damagedIn range: RangeID) {
+        preconditionFailure("the simulated store is never damaged")
+    }
 
     package func release(_ checkpoint: Checkpoint) {}
 
@@ -104,6 +136,11 @@ package final class SimulatedStateStorePort: StateStorePort {
             case .read(let keys, let ticket): host.completeRead(ticket, store.get(keys))
             case .ingest(let checkpoint):
                 store.ingest(checkpoint)
+                isIngesting = false
+                for (request, ticket) in checksumsWaiting {
+                    computeChecksum(request, ticket: ticket)
+                }
+                checksumsWaiting = []
                 add(.tell { $0.completeCheckpoint() })
             case .install(let range, let bounds):
                 let state = mustSucceed { () throws(StoreError) in
@@ -116,6 +153,13 @@ package final class SimulatedStateStorePort: StateStorePort {
             case .load(let bounds):
                 host.completeLoad(
                     store.scan(bounds, ScanLimits(bytesMax: 1_024, rowsMax: 16)))
+            case .checksum(let scan, let ticket):
+                while scan.result == nil {
+                    _ = mustSucceed { () throws(StoreError) in
+                        try scan.advance(ScanLimits(bytesMax: 1_024, rowsMax: 16))
+                    }
+                }
+                host.completeChecksum(ticket, scan.result ?? .unavailable)
             case .tell(let tell): tell(host)
             }
         }
