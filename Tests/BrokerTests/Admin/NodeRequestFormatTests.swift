@@ -75,6 +75,7 @@ struct NodeRequestFormatTests {
             .nodeRemove(NodeID(9), isForced: true),
             .changeRange(range, .split(near: [0x80, 0], boundaryVersion: 3)),
             .changeRange(range, .split(near: nil, boundaryVersion: nil)),
+            .verifyRange(range, begins: true),
             .changeRange(range, .transfer(to: NodeID(9))), .balancer, .pauseBalancer(true),
             .replicaCounts, .setVoters(.retain, 5), .versions, .finalize(.rollingUpgrades),
             .changeConfiguration([.delete(.user("ann", in: .standard), if: .revision(4))]),
