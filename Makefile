@@ -188,8 +188,10 @@ fuzz-files: deps ## fuzz the parsers of rule, ban, password and key files [EACH=
 		.build-core/release/fuzz $$target $(or $(SEED),random) $(or $(EACH),120) || exit 1; \
 	done
 
-data: ## store a data directory for the upgrade tests of later versions (VERSION=x.y.z)
-	APUS_WRITE_DATA=$(VERSION) $(MAKE) core FILTER=EarlierDataTests
+data: ## store data directories and golden bytes for the tests of later releases (VERSION=x.y.z)
+	APUS_WRITE_DATA=$(VERSION) $(MAKE) core FILTER="'EarlierDataTests|ReleasedBytesTests'"
+	$(SWIFT) build -c release --product apus
+	Tests/Compatibility/archive.py .build/release/apus
 
 ##@ Benchmarks
 
@@ -285,6 +287,16 @@ elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="
 	for check in $(or $(CHECKS),load split join idle); do \
 		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
 	done
+
+.PHONY: upgrade-test endurance
+upgrade-test: deps ## upgrade three nodes to a next version under load, roll back and finalize
+	$(SWIFT) build -c release --product apus
+	SWIFT="$(SWIFT)" Tests/Compatibility/build-next.sh
+	Tests/Checker/upgrade.py .build/release/apus .build-next/.build/release/apus
+
+endurance: deps ## run three nodes for an hour under load, faults and splits [ARGS="--minutes 10"]
+	$(SWIFT) build -c release --product apus
+	Tests/Checker/endurance.py $(ARGS)
 
 any-node: deps ## check that three nodes behave alike for clients [ARGS="--subscriptions 100000"]
 	$(SWIFT) build -c release --product apus

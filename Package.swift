@@ -155,7 +155,8 @@ var targets: [Target] = [
         exclude: [
             "Run", "README.md", "record.py", "cluster.py", "anynode.py", "failover.py",
             "network.py", "wire.py", "nodes.py", "faults.py", "load.py", "relay.py", "wallclock.c",
-            "badinput.py", "elections.py", "soak.py", "costs.py", "elastic.py",
+            "badinput.py", "elections.py", "soak.py", "costs.py", "elastic.py", "upgrade.py",
+            "endurance.py",
         ],
         swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),

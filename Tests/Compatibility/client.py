@@ -13,19 +13,23 @@ CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK = 0x20, 0x30, 0x40, 0x
 NO_PROPERTIES = b"\0"
 NEVER_EXPIRES = b"\x05\x11\xff\xff\xff\xff"
 
+LONGEST_WILL_DELAY = b"\5\x18\xff\xff\xff\xff"
+NO_MATCHING_SUBSCRIBERS = b"\x10"
+
 
 class Client:
-    def __init__(self, node, client_id, user, is_persistent):
+    def __init__(self, node, client_id, user, is_persistent, is_new=False, has_will=False):
         host, port = node.listeners["tcp"].split(":")
         self.socket = socket.create_connection((host, int(port)), timeout=PATIENCE_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.name = f"client '{client_id}' of user '{user}'"
         self.buffer, self.unread, self.unreleased = b"", [], set()
-        flags = (0 if is_persistent else 0x02) | (0x80 if user else 0)
+        flags = (0 if is_persistent else 0x02) | (0x80 if user else 0) | (0x04 if has_will else 0)
         body = text(b"MQTT") + bytes([5, flags, 0, 0]) + (NEVER_EXPIRES if is_persistent else NO_PROPERTIES)
-        self.send(0x10, body + text(client_id.encode()) + (text(user.encode()) if user else b""))
+        will = LONGEST_WILL_DELAY + text(b"wills") + text(b"gone") if has_will else b""
+        self.send(0x10, body + text(client_id.encode()) + will + (text(user.encode()) if user else b""))
         session_present, code = self.expect(CONNACK)[:2]
-        if code or session_present != is_persistent:
+        if code or session_present != (is_persistent and not is_new):
             raise Failure(f"{self.name}: CONNACK has reason code {code:#x} and Session Present {session_present}")
 
     def send(self, first, body):
@@ -48,16 +52,17 @@ class Client:
             raise Failure(f"{self.name}: expected packet {kind:#x}, got {first:#x} with {body[:40]}")
         return body
 
-    def publish(self, topic, payload):
+    def publish(self, topic, payload, is_retained=False):
         """Publishes with QoS 2, so that each subscriber receives the QoS of its subscription."""
-        self.send(PUBLISH | 0x04, text(topic.encode()) + b"\0\1" + NO_PROPERTIES + payload.encode())
-        if code := self.expect(PUBREC)[2:3].strip(b"\0"):
+        self.send(PUBLISH | 0x04 | is_retained, text(topic.encode()) + b"\0\1" + NO_PROPERTIES + payload.encode())
+        code = self.expect(PUBREC)[2:3].strip(b"\0")
+        if code and not (is_retained and code == NO_MATCHING_SUBSCRIBERS):
             raise Failure(f"{self.name}: PUBREC for '{topic}' has reason code {code[0]:#x}")
         self.send(PUBREL | 0x02, b"\0\1")
         self.expect(PUBCOMP)
 
-    def subscribe(self, topic_filter):
-        self.send(0x82, b"\0\1" + NO_PROPERTIES + text(topic_filter.encode()) + b"\2")
+    def subscribe(self, topic_filter, qos=2):
+        self.send(0x82, b"\0\1" + NO_PROPERTIES + text(topic_filter.encode()) + bytes([qos]))
         self.expect(SUBACK)
 
     def receive(self):

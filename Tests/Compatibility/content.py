@@ -19,6 +19,8 @@ SUBSCRIPTION_FIELDS = ["filter", "qos", "noLocal", "retainAsPublished"]
 RETAINED_FIELDS = ["topic", "qos", "publisher", "publishedAt", "expiresAt", "payload"]
 # These count all tenants, so they also show content outside USERS.
 TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_stored", "apus_retained_topics"]
+# From format 2 on, this tenant has settings, a user, rules and a ban.
+CONFIGURED_TENANT = "staff"
 MARKER = "end of the queue"
 
 
@@ -68,6 +70,16 @@ def inspect(node):
         result[f"{tenant} retained by HTTP"] = summary(retained)
         result[f"{tenant} retained by MQTT"] = summary(retained_by_mqtt(node, tenant, len(retained)))
     return result
+
+
+def inspect_configuration(node):
+    query = f"?tenant={CONFIGURED_TENANT}"
+    return {
+        "settings": node.json(f"/api/v1/tenants/{CONFIGURED_TENANT}")["settings"],
+        "users": [user["name"] for user in node.json("/api/v1/users" + query)["items"]],
+        "rules": node.json("/api/v1/rules" + query)["text"],
+        "bans": [ban["client"] for ban in node.json("/api/v1/bans" + query)["items"]],
+    }
 
 
 def publish_markers(node):

@@ -26,7 +26,11 @@ final class LeaderFixture {
     }
     private var permits: [[UInt8]] = []
 
-    init(_ store: StoreKind, machine: any RangeMachine = JournalMachine(), leader: UInt64 = 1) {
+    init(
+        _ store: StoreKind, machine: any RangeMachine = JournalMachine(), leader: UInt64 = 1,
+        versions: VersionRange = .supported
+    ) {
+        sendBuffer.versions = VersionState(supporting: versions)
         var range = RangeMap.initialRanges(store: store, count: 1, node: address.node, workers: 1)[
             0]
         range.voters = (1...3).map { NodeID($0) }
@@ -73,15 +77,17 @@ final class LeaderFixture {
         }
     }
 
-    /// Commits an empty entry from another leader.
-    func applyNext() {
+    /// Commits an entry from another leader.
+    func applyNext(_ payload: [UInt8] = []) {
         index += 1
         let entry = CommittedEntry(range: range.id, index: index, term: 2)
-        hear(.entryCommitted, from: consensus) { entry.encode([], into: &$0) }
+        hear(.entryCommitted, from: consensus) { entry.encode(payload, into: &$0) }
     }
 
     /// Gives the node an earlier epoch that the range has not yet fenced.
     func setEndedEpoch(_ epoch: UInt64) { host.endedEpoch = LivenessEpoch(epoch) }
+
+    var state: AppliedState { host.states[0] }
 
     var leadsForOthers: Bool { host.leadsForOthers }
 

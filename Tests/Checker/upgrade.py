@@ -1,0 +1,167 @@
+#!/usr/bin/env -S python3 -B
+"""Upgrades three nodes under load, rolls one back, upgrades it again and finalizes.
+
+`make upgrade-test` builds the two programs. The next one is this checkout with Tests/Compatibility/next-version.patch,
+which adds a cluster version with one more link field and one more command.
+
+The run fails if an acknowledged message is lost or reordered, or if a client of a running node is disconnected.
+"""
+
+import argparse
+import collections
+import contextlib
+import os
+import pathlib
+import random
+import signal
+import sys
+import tempfile
+import time
+
+import nodes
+from elastic import Failure, Pair, Traffic, ctl
+from nodes import Cluster, await_that
+
+
+class WatchedPair(Pair):
+    """Counts the connections to each node."""
+
+    connections = collections.Counter()
+
+    def connect_publisher(self):
+        self.connections[self.source.name] += 1
+        return super().connect_publisher()
+
+    def connect_subscriber(self):
+        self.connections[self.sink.name] += 1
+        return super().connect_subscriber()
+
+
+def expect(condition, problem):
+    if not condition:
+        raise Failure(problem)
+
+
+def start(node, program):
+    """`Node` runs the file named apus in `nodes.BUILD`."""
+    nodes.BUILD = program.parent
+    node.start()
+
+
+def install(cluster, node, program, how=signal.SIGTERM):
+    before = WatchedPair.connections.copy()
+    node.end(how)
+    start(node, program)
+    cluster.await_whole()
+    for one in cluster.nodes:
+        await_that(lambda one=one: all(row["isCurrent"] for row in status(one)["nodes"]), "the versions are registered")
+    time.sleep(2)
+    disturbed = set(WatchedPair.connections - before) - {node.name}
+    expect(not disturbed, f"the restart of node {node.name} disconnected clients of {sorted(disturbed)}")
+    print(f"node {node.name} runs the {program.parent.name} release; no client of another node was disconnected")
+
+
+def status(node):
+    return ctl(node, "cluster version")
+
+
+def loop_counts(node):
+    """What the next version's command has stored. It is proposed when the new link field arrives."""
+    return [row["loops"] for row in status(node)["nodes"] if "loops" in row]
+
+
+def expect_format(cluster, version):
+    await_that(
+        lambda: all((node.data / "format").read_text() == f"apus data {version}\n" for node in cluster.nodes),
+        f"every directory has format {version}")
+
+
+def expect_no_finalize(node, reason):
+    try:
+        ctl(node, "cluster finalize")
+    except Failure as error:
+        expect(reason in str(error), f"finalize was refused for another reason: {error}")
+    else:
+        raise Failure("an incomplete upgrade was finalized")
+
+
+def upgrade(cluster, current, following):
+    first, second, third = cluster.nodes
+    old = status(first)["activeVersion"]
+    install(cluster, first, following)
+    for node in (first, second):
+        expect_no_finalize(node, f"works only with version {old}")
+    install(cluster, second, following)
+    install(cluster, third, following)
+    expect(status(first)["canFinalize"], "the upgrade cannot be finalized")
+    expect(not loop_counts(first), "the new command was used before the upgrade was finalized")
+    expect_format(cluster, old)
+    install(cluster, second, current)
+    expect_no_finalize(first, f"works only with version {old}")
+    install(cluster, second, following)
+    expect(ctl(third, "cluster finalize")["activeVersion"] == old + 1, "finalize did not raise the version")
+    expect_format(cluster, old + 1)
+    for node in cluster.nodes:
+        await_that(lambda node=node: loop_counts(node), "the new link field and command are used")
+        expect(node.metrics()["apus_frames_damaged_total"] == 0, f"node {node.name} could not parse a frame")
+    print(f"finalized: cluster version {old + 1} is active, and its link field and command are in use")
+
+
+def refuse_old_release(cluster, current, following):
+    node = cluster.nodes[2]
+    node.end(signal.SIGTERM)
+    start(node, current)
+    expect(node.process.wait(60) != 0 and "cannot be rolled back" in node.log, "a finalized node was rolled back")
+    start(node, following)
+    cluster.await_whole()
+    late = cluster.node()
+    late.options["cluster.join"] = node.links
+    start(late, current)
+    await_that(lambda: "this node is too old" in late.log, "the joining node logs the reason")
+    await_that(lambda: "the peer is too old" in node.log, "the seed logs the reason")
+    expect(len(node.nodes()) == 3, "a node of the old release has joined")
+    print("the old release is refused, both as a rollback and as a new node")
+
+
+def check(work, current, following):
+    nodes.BUILD = current.parent
+    with contextlib.closing(Cluster(work, 3, random.Random(1))) as cluster, contextlib.ExitStack() as load:
+        # A thread waits while it reconnects, so each combination of nodes has its own.
+        for source in cluster.nodes:
+            for sink in cluster.besides(source):
+                name = f"pair-{source.name}-{sink.name}"
+                pairs = [WatchedPair(f"{name}-{qos}", source, sink, qos, window=5) for qos in (1, 2)]
+                load.enter_context(Traffic(pairs, interval=0.1))
+        try:
+            upgrade(cluster, current, following)
+            refuse_old_release(cluster, current, following)
+        except Exception:
+            for node in cluster.made:
+                print(f"--- the log of node {node.name} ends with:", *node.log.splitlines()[-15:], sep="\n")
+            raise
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("current", type=pathlib.Path, help="the apus program of this checkout")
+    parser.add_argument("next", type=pathlib.Path, help="the apus program with the next cluster version")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="apus-upgrade-") as folder:
+        programs = []
+        for name, program in vars(options).items():
+            if not os.access(program, os.X_OK):
+                parser.error(f"{program} is not an executable")
+            programs.append(pathlib.Path(folder, name, "apus"))
+            programs[-1].parent.mkdir()
+            programs[-1].symlink_to(program.resolve())
+        try:
+            check(pathlib.Path(folder), *programs)
+        except (Failure, RuntimeError, OSError) as error:
+            print(f"upgrade: FAILED: {error}")
+            return 1
+    print("upgrade: passed")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
