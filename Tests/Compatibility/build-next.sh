@@ -9,6 +9,6 @@ for part in Package.swift Sources CShims Perf Tests; do
     rm -rf ".build-next/$part"
     cp -a "$part" .build-next/
 done
+git apply --directory .build-next Tests/Compatibility/next-version.patch
 cd .build-next
-patch --strip 1 --quiet --no-backup-if-mismatch --input Tests/Compatibility/next-version.patch
 "${SWIFT:-swift}" build -c release --product apus
