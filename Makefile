@@ -2,6 +2,9 @@
 # `sanitize`. CORE leaves out the modules that need large libraries (Admin, apus).
 
 SWIFT ?= swift
+# Further flags of every release build, such as "-debug-info-format none".
+SWIFT_FLAGS ?=
+RELEASE = $(strip -c release $(SWIFT_FLAGS))
 CORE = APUS_CORE=1 $(SWIFT)
 SWIFT_FILES = Package.swift Sources Tests Perf
 CONSOLE_FILES = Sources/Admin/Resources/Console
@@ -16,19 +19,19 @@ CONSOLE_FILES = Sources/Admin/Resources/Console
 ##@ Everyday
 
 run: deps ## build and start a broker on loopback [ARGS="--flag …"]
-	$(SWIFT) run -c release apus serve $(ARGS)
+	$(SWIFT) run $(RELEASE) apus serve $(ARGS)
 
 build: deps ## build .build/release/apus and .build/release/apus-perf
-	$(SWIFT) build -c release --product apus
-	$(SWIFT) build -c release --product apus-perf
+	$(SWIFT) build $(RELEASE) --product apus
+	$(SWIFT) build $(RELEASE) --product apus-perf
 
 test: deps ## build and run all tests [FILTER=Name]
-	$(SWIFT) build -c release --build-tests
-	$(SWIFT) test -c release --skip-build $(if $(FILTER),--filter $(FILTER))
+	$(SWIFT) build $(RELEASE) --build-tests
+	$(SWIFT) test $(RELEASE) --skip-build $(if $(FILTER),--filter $(FILTER))
 
 core: deps ## build and test the modules up to Broker, without the large libraries [FILTER=Name]
-	$(CORE) build -c release --build-tests --build-path .build-core
-	$(CORE) test -c release --skip-build --build-path .build-core $(if $(FILTER),--filter $(FILTER))
+	$(CORE) build $(RELEASE) --build-tests --build-path .build-core
+	$(CORE) test $(RELEASE) --skip-build --build-path .build-core $(if $(FILTER),--filter $(FILTER))
 
 format: ## format the Swift files
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)
@@ -48,8 +51,8 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	touch $@
 
 docs: deps ## regenerate Docs/CONFORMANCE.md, Docs/CONFIGURATION.md and Docs/MONITORING.md
-	APUS_CORE=1 $(SWIFT) build -c release --build-tests --build-path .build-core
-	APUS_WRITE_DOCS=1 $(CORE) test -c release --skip-build --build-path .build-core \
+	APUS_CORE=1 $(SWIFT) build $(RELEASE) --build-tests --build-path .build-core
+	APUS_WRITE_DOCS=1 $(CORE) test $(RELEASE) --skip-build --build-path .build-core \
 		--filter 'Tidy|OptionTests|MonitoringPageTests'
 
 deps: ## install missing system packages
@@ -96,46 +99,46 @@ install-test: ## run `make install` in a new clone, delete the clone, and use th
 ##@ Further tests
 
 conformance: deps ## run the conformance tests on both pollers, with faults, on disk and on three nodes
-	$(CORE) build -c release --build-tests --build-path .build-core
-	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(CORE) test -c release --skip-build \
+	$(CORE) build $(RELEASE) --build-tests --build-path .build-core
+	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(CORE) test $(RELEASE) --skip-build \
 		--build-path .build-core --filter Conformance
 
 compatibility: deps ## check released data directories and the released interface
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Compatibility/released.py .build/release/apus
 
 .PHONY: end-to-end
 end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd [FILTER=test_name.py]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
 .PHONY: backup-scaling
 backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=50000]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	python3 -B Tests/EndToEnd/measure_backup.py $(MESSAGES)
 
 .PHONY: console-test
 console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
 	Packaging/install-deps.sh --console
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/EndToEnd /usr/bin/python3 -B -m unittest \
 		discover --start-directory Tests/Console
 
 .PHONY: monitoring
 monitoring: ## check /metrics, the alerts and the dashboard with promtool and Prometheus
 	Packaging/install-deps.sh --monitoring
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	python3 -B Tests/Monitoring/check_monitoring.py
 
 .PHONY: callback-latency
 callback-latency: deps ## compare established clients' latency with a hanging callback and without
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	python3 -B Tests/EndToEnd/measure_callback_latency.py
 
 .PHONY: paging
 paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	python3 -B Tests/EndToEnd/measure_paging.py $(SESSIONS)
 
 .build-python/installed: Tests/EndToEnd/requirements.txt
@@ -148,7 +151,7 @@ paging: deps ## time the first and last page of a long session list [SESSIONS=10
 fuzz-api: deps .build-python/installed ## run schemathesis against the API of three nodes [ARGS="--max-examples 100"]
 	.build-python/bin/pip install --quiet --disable-pip-version-check \
 		--requirement Tests/EndToEnd/requirements-fuzz.txt
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	.build-python/bin/python -B Tests/EndToEnd/fuzz_api.py $(ARGS)
 
 .PHONY: embedding
@@ -157,16 +160,16 @@ embedding: deps ## build and run the example of Docs/EMBEDDING.md against the la
 
 differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
 	Packaging/install-deps.sh --mosquitto
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Access/mosquitto_differential.py $(ARGS)
 
 clients: ## test with third-party MQTT clients
 	Packaging/install-deps.sh --clients
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Conformance/clients.sh
 
 soak: deps ## check one node with the model of mqload; needs mqload
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Conformance/soak.sh $(ARGS)
 
 sanitize: deps ## run the core tests under AddressSanitizer and ThreadSanitizer [FILTER=Name]
@@ -178,24 +181,24 @@ mutants: deps ## check that a test catches each mutation in Tests/Mutants/mutant
 	Tests/Mutants/run.sh $(ARGS)
 
 fuzz: deps ## run one fuzz target (TARGET=name) [SEED=n]
-	$(CORE) run -c release --build-path .build-core fuzz $(TARGET) $(SEED)
+	$(CORE) run $(RELEASE) --build-path .build-core fuzz $(TARGET) $(SEED)
 
 FILE_READERS = rules mosquitto-acl bans passwords api-keys
 
 fuzz-files: deps ## fuzz the parsers of rule, ban, password and key files [EACH=seconds] [SEED=n]
-	$(CORE) build -c release --build-path .build-core --product fuzz
+	$(CORE) build $(RELEASE) --build-path .build-core --product fuzz
 	for target in $(FILE_READERS); do \
 		.build-core/release/fuzz $$target $(or $(SEED),random) $(or $(EACH),120) || exit 1; \
 	done
 
 data: ## store data directories and golden bytes for the tests of later releases (VERSION=x.y.z)
 	APUS_WRITE_DATA=$(VERSION) $(MAKE) core FILTER="'EarlierDataTests|ReleasedBytesTests'"
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Compatibility/archive.py .build/release/apus
 
 ##@ Benchmarks
 
-BENCH = $(SWIFT) run -c release apus-bench
+BENCH = $(SWIFT) run $(RELEASE) apus-bench
 
 bench: deps ## measure time, allocations and reference counts per operation [SCENARIO=name]
 	$(BENCH) $(SCENARIO)
@@ -210,26 +213,26 @@ bench-baselines: ## write the measured costs as the new ceilings
 
 bench-targets: ## measure the tables of Docs/PERFORMANCE.md [ARGS="--only burst"]
 	Packaging/install-deps.sh --clients
-	$(SWIFT) build -c release --product apus
-	$(SWIFT) build -c release --product apus-perf
+	$(SWIFT) build $(RELEASE) --product apus
+	$(SWIFT) build $(RELEASE) --product apus-perf
 	Perf/targets.py $(ARGS)
 
 cluster-costs: deps ## measure CPU and latency per message on three nodes; needs mqload
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/costs.py $(ARGS)
 
 failover: deps ## measure the gap in delivery when a node is killed [ARGS="--rounds 50"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/failover.py $(ARGS)
 
 elections: deps ## count needless elections of three nodes for an hour [ARGS="--seconds 600 --cpu 80"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/elections.py $(ARGS)
 
 ##@ Simulations
 
 digests: deps ## print the digest of each simulated seed, to check a refactoring [SINGLE=200] [CLUSTER=100]
-	@$(SWIFT) build -c release --product simulate >&2
+	@$(SWIFT) build $(RELEASE) --product simulate >&2
 	@Tests/Simulation/digests.sh .build/release/simulate $(or $(SINGLE),200) $(or $(CLUSTER),100)
 
 debug-seeds: deps ## simulate a few seeds in a debug build, which checks for overlapping access
@@ -238,25 +241,25 @@ debug-seeds: deps ## simulate a few seeds in a debug build, which checks for ove
 	.build-core/debug/simulate cluster 1 1 3 3000
 
 simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n]
-	$(CORE) run -c release --build-path .build-core simulate $(SEED)
+	$(CORE) run $(RELEASE) --build-path .build-core simulate $(SEED)
 
 simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n] [SEED=first]
-	$(CORE) build -c release --build-path .build-core --product simulate
+	$(CORE) build $(RELEASE) --build-path .build-core --product simulate
 	Tests/Simulation/cluster.sh .build-core/release/simulate $(or $(SEED),1) $(or $(SEEDS),20)
 
 simulate: deps ## simulate ranges on 3 and on 5 nodes under faults [SEEDS=n] [SEED=first]
-	$(CORE) build -c release --build-path .build-core --product simulate-ranges
+	$(CORE) build $(RELEASE) --build-path .build-core --product simulate-ranges
 	@run() { .build-core/release/simulate-ranges $(or $(SEED),1) $(or $(SEEDS),100) $$1; }; \
 	run 3 & three=$$!; run 5; five=$$?; wait $$three && exit $$five
 
 simulate-ranges: deps ## simulate replicated ranges [SEED=n] [COUNT=n] [NODES=n]
-	$(CORE) run -c release --build-path .build-core simulate-ranges $(SEED) $(COUNT) $(NODES)
+	$(CORE) run $(RELEASE) --build-path .build-core simulate-ranges $(SEED) $(COUNT) $(NODES)
 
 simulate-groups: deps ## simulate single Raft groups [SEED=n] [COUNT=n] [REPLICAS=n]
-	$(CORE) run -c release --build-path .build-core simulate-groups $(SEED) $(COUNT) $(REPLICAS)
+	$(CORE) run $(RELEASE) --build-path .build-core simulate-groups $(SEED) $(COUNT) $(REPLICAS)
 
 simulate-gossip: deps ## simulate membership [SEED=n or measure] [COUNT=n] [NODES=n]
-	$(CORE) run -c release --build-path .build-core simulate-gossip $(SEED) $(COUNT) $(NODES)
+	$(CORE) run $(RELEASE) --build-path .build-core simulate-gossip $(SEED) $(COUNT) $(NODES)
 
 simulate-coverage: deps ## report the line coverage of the simulations
 	Tests/Simulation/coverage.sh
@@ -265,8 +268,8 @@ simulate-coverage: deps ## report the line coverage of the simulations
 
 cluster-test: ## as root: test real clusters under all faults [NODES="3 5"] [SEEDS=1] [ARGS="--rounds 100"]
 	Packaging/install-deps.sh --cluster
-	$(SWIFT) build -c release --product apus
-	$(SWIFT) build -c release --product check-history
+	$(SWIFT) build $(RELEASE) --product apus
+	$(SWIFT) build $(RELEASE) --product check-history
 	for nodes in $(or $(NODES),3 5); do for seed in $(or $(SEEDS),1); do \
 		Tests/Checker/cluster.py --nodes $$nodes --voters $$nodes --seed $$seed --faults all \
 			--mqload $(ARGS) || exit 1; \
@@ -279,45 +282,45 @@ cluster-slice: ## run a short cluster-test after `make test`; skipped without ne
 	else echo "skipped: the tools for network namespaces cannot be installed"; fi
 
 cluster-soak: deps ## check three nodes with the model of mqload [ARGS="--seeds 10"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/soak.py $(ARGS)
 
 elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="load split join idle"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	for check in $(or $(CHECKS),load split join idle); do \
 		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
 	done
 
 .PHONY: upgrade-test endurance
 upgrade-test: deps ## upgrade three nodes to a next version under load, roll back and finalize
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	SWIFT="$(SWIFT)" Tests/Compatibility/build-next.sh
 	Tests/Checker/upgrade.py .build/release/apus .build-next/.build/release/apus
 
 endurance: deps ## run three nodes for an hour under load, faults and splits [ARGS="--minutes 10"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/endurance.py $(ARGS)
 
 any-node: deps ## check that three nodes behave alike for clients [ARGS="--subscriptions 100000"]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/anynode.py $(ARGS)
 
 bad-input: ## as root: test garbage, wrong keys, copied nodes and full disks [ARGS=case]
 	Packaging/install-deps.sh --cluster
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Checker/badinput.py $(ARGS)
 
 crashes: deps ## check that acknowledged messages survive a kill [ROUNDS=n] [ARGS=--power]
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/PowerCut/stored.py --rounds $(or $(ROUNDS),5) $(ARGS)
 
 power-cuts: deps ## apus loses its power under random clients [ROUNDS=n]
-	$(SWIFT) build -c release --product apus
-	$(SWIFT) build -c release --product check-history
+	$(SWIFT) build $(RELEASE) --product apus
+	$(SWIFT) build $(RELEASE) --product check-history
 	Tests/PowerCut/run.sh $(ROUNDS)
 
 .PHONY: examples
 examples: ## as root: runs the shell examples of README.md and the manual; skipped otherwise
 	Packaging/install-deps.sh --examples
-	$(SWIFT) build -c release --product apus
+	$(SWIFT) build $(RELEASE) --product apus
 	Tests/Examples/run_examples.py .build/release/apus
