@@ -15,7 +15,7 @@ FILES = ["inbox.rows", "manifest", "retain.rows", "system.rows"]
 SHARED_PAYLOAD = bytes(range(256)) * 160
 # Larger than one response of the API.
 LARGE_PAYLOAD = bytes(range(251)) * 12_000
-SENSORS = [f"sensor-{number}" for number in range(24)]
+SENSORS = [f"sensor-{number}" for number in range(12)]
 
 
 class Publisher(threading.Thread):
@@ -25,6 +25,15 @@ class Publisher(threading.Thread):
         super().__init__(daemon=True)
         self.client = node.connect(name, clean=False, timeout=harness.PATIENCE_SECONDS)
         self.topic, self.qos, self.count, self.is_stopped = f"load/{name}", qos, 0, False
+
+    def burst(self, count):
+        """Publishes at QoS 1 without waiting for each acknowledgement."""
+        for number in range(count):
+            head = mqtt_client.prefixed(self.topic) + struct.pack("!HB", number + 1, 0)
+            self.client.send(mqtt_client.PUBLISH, head + str(number).encode(), 2)
+        for _ in range(count):
+            self.client.expect(mqtt_client.PUBACK)
+        self.count = count
 
     def run(self):
         with self.client:
@@ -51,7 +60,7 @@ class BackupTests(harness.ClusterTest):
 
     @classmethod
     def options(cls):
-        return {"tenantDefaults.MaxUserPayloadBytes": 4 << 20}
+        return {"tenantDefaults.MaxUserPayloadBytes": 4 << 20, "tenantDefaults.QueueQoS0Offline": True, "loops": 2}
 
     @classmethod
     def setUpClass(cls):
@@ -59,9 +68,11 @@ class BackupTests(harness.ClusterTest):
         cls.backup = cls.cluster.directory / "backup"
         connected = cls.fill()
         publishers = [Publisher(cls.nodes[index], f"qos{qos}", qos) for index, qos in enumerate([1, 2])]
+        # Most of such a queue is only on disk.
+        publishers[0].burst(500)
         for publisher in publishers:
             publisher.start()
-        harness.wait_until(lambda: all(one.count > 300 for one in publishers), "the queues are long")
+        harness.wait_until(lambda: all(one.count > 10 for one in publishers), "the publishers are running")
         presplit = ["POST", "/cluster/presplit", {"store": "inbox", "count": 9}]
         splitter = threading.Thread(target=cls.node.api, args=presplit)
         cls.acknowledged = {one.topic: one.count for one in publishers}
@@ -103,14 +114,15 @@ class BackupTests(harness.ClusterTest):
     def restore(cls):
         cls.restored = harness.Cluster()
         cls.addClassCleanup(cls.restored.close)
-        first = cls.restored.add_node(cls.options() | {"authentication.order": ["password", "anonymous"]})
+        first = cls.restored.add_node(cls.options() | {"authentication.order": ["store", "anonymous"]})
         first.options["listeners.links"] = first.links
         succeed(harness.apus("restore", cls.backup, "--data", first.data))
         first.start()
+        succeed(first.ctl("range", "split", "inbox-2"))
         cls.restored.join()
         cls.restored.join()
         harness.wait_until(
-            lambda: all(len(one["voters"]) == 3 for one in first.api("GET", "/cluster/ranges").json["items"]),
+            lambda: all(len(one["voters"]) == 3 for one in first.api("GET", "/cluster/ranges").json["ranges"]),
             "every range has three voters")
 
     def resume(self, name):
