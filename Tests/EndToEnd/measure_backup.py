@@ -52,7 +52,8 @@ def back_up(nodes, directory):
     seconds = time.monotonic() - start
     assert status == 0, "the backup failed"
     shutil.rmtree(directory)
-    return seconds, usage.ru_maxrss / 1024, max(mebibytes(pid, "VmHWM") - size for pid, size in zip(pids, before))
+    growth = max(mebibytes(pid, "VmHWM") - size for pid, size in zip(pids, before, strict=True))
+    return seconds, usage.ru_maxrss / 1024, growth
 
 
 def main(count):
