@@ -113,6 +113,10 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd 
 	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: repair-test
+repair-test: ## damage the files of a running node, and check that it is rebuilt
+	VERIFY_RUNNING_NODE=1 $(MAKE) end-to-end FILTER=test_verify.py
+
 .PHONY: backup-scaling
 backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=50000]
 	$(SWIFT) build $(RELEASE) --product apus

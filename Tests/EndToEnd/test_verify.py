@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import os
 import random
 import unittest
 
@@ -74,7 +75,7 @@ class ClusterTests(harness.ClusterTest):
         self.wait_repaired()
         done = self.nodes[1].ctl("cluster", "verify", "--range", "retain-1")
         self.assertEqual(done.returncode, 0, done)
-        self.assertRegex(done.stdout, r"retain-1 +consistent +\d+ +\d{3} +1:agrees 2:agrees 3:agrees")
+        self.assertRegex(done.stdout, r"retain-1 +consistent +\d+ +\d{3} +3 of 3 +-")
         self.assertEqual(self.node.ctl("cluster", "verify", "--range", "retain-99").returncode, 1)
         self.assertEqual(self.node.ctl("cluster", "verify", "--range", "../nodes").returncode, 64)
 
@@ -89,15 +90,17 @@ class ClusterTests(harness.ClusterTest):
         self.assertTrue((node.data / "state" / "damaged" / table.name).exists())
         self.assertEqual(node.metrics()["apus_damaged_state_kept"], 1)
 
+    @unittest.skipUnless(os.environ.get("VERIFY_RUNNING_NODE"), "waits up to 20 s for the repair; run make repair-test")
     def test_damage_in_a_running_node_is_found_and_repaired(self):
         node = self.nodes[2]
         node.restart()
         self.wait_repaired()
+        own, = [one["id"] for one in node.api("GET", "/cluster/nodes").json["nodes"] if one["isAnswering"]]
         damage_state(node)
         code, ranges = self.verify()
         faulty = [(item["range"], item["state"], one["node"]) for item in ranges for one in item["replicas"]
                   if one["finding"] == "damaged"]
-        self.assertEqual((code, faulty), (1, [("retain-1", "repairing", 3)]))
+        self.assertEqual((code, faulty), (1, [("retain-1", "repairing", own)]))
         self.assertIn("REPLICA_DAMAGED", "".join(one.log for one in self.nodes))
         harness.wait_until(lambda: "being rebuilt from other nodes" in node.log, "the node has restarted")
         node.wait_ready()

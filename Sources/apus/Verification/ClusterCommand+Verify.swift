@@ -52,7 +52,8 @@ extension ClusterCommand {
                 }
                 results.append(try verify(id, client))
             }
-            let table = [["RANGE", "STATE", "INDEX", "ROWS", "REPLICAS"]] + results.map(Self.row)
+            let head = ["RANGE", "STATE", "INDEX", "ROWS", "AGREEING", "OTHERS"]
+            let table = [head] + results.map(Self.row)
             return CtlReport(
                 json: ["ranges": .list(results)],
                 text: CtlReport.table(table) + "\n\n" + Self.summary(results))
@@ -94,11 +95,14 @@ extension ClusterCommand {
 
         private static func row(_ result: JSONValue) -> [String] {
             let replicas = result["replicas"]?.list ?? []
-            let findings = replicas.map { "\($0.cell("node")):\($0.cell("finding"))" }
+            let agreeing = replicas.filter { $0["finding"] == "agrees" }
+            let others = replicas.filter { $0["finding"] != "agrees" }.map {
+                "node \($0.cell("node")) \($0.cell("finding"))"
+            }
             return [
                 result.cell("range"), result.cell("state"), result.cell("logIndex"),
-                replicas.first { $0["finding"] == "agrees" }?.cell("rows") ?? "-",
-                findings.isEmpty ? "-" : findings.joined(separator: " "),
+                agreeing.first?.cell("rows") ?? "-", "\(agreeing.count) of \(replicas.count)",
+                others.isEmpty ? "-" : others.joined(separator: ", "),
             ]
         }
 

@@ -24,8 +24,3 @@ extension Worker {
         }
     }
 }
-
-extension RangeID {
-    /// The range's name as shown to operators.
-    package var name: String { "\(store) range \(number)" }
-}

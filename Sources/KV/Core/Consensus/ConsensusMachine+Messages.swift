@@ -9,7 +9,8 @@ import Raft
 /// Every node's cluster loop has the address `WorkerIndex.consensus`.
 extension ConsensusMachine {
     func send(_ message: RaftMessage, of group: RangeGroup) {
-        guard let node = group.node(of: message.to) else { return }
+        // While a replica is being replaced, the members also list its predecessor on this node.
+        guard let node = group.node(of: message.to), node != address.node else { return }
         send(message, of: group.range, to: node)
     }
 

@@ -117,6 +117,9 @@ extension RangeDescriptor {
 extension RangeID {
     /// The only range of the system store. It holds cluster membership and node liveness.
     package static let system = RangeID(store: .system, number: 1)
+
+    /// The range's name as shown to operators.
+    package var name: String { "\(store) range \(number)" }
 }
 
 extension ByteWriter {

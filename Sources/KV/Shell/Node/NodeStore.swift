@@ -174,7 +174,7 @@ package final class NodeStore: RangeSource, Sendable {
                 bounds.start = next
             }
         } catch {
-            repair.fail("\(applied.descriptor.id) cannot be read", error)
+            repair.fail("\(applied.descriptor.id.name) cannot be read", error)
         }
     }
 
@@ -224,7 +224,7 @@ package final class NodeStore: RangeSource, Sendable {
 
     func discardState(damagedIn range: RangeID) {
         let error = StoreError(.corruption, directory.statePath, "a block has a wrong checksum")
-        snapshots.run { [repair] _ in repair.fail("\(range) cannot be verified", error) }
+        snapshots.run { [repair] _ in repair.fail("\(range.name) cannot be verified", error) }
     }
 
     func release(_ checkpoint: Checkpoint) {

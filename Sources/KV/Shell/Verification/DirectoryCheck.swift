@@ -98,8 +98,8 @@ package struct DirectoryCheck {
             let start = log?.ranges.first { $0.id == id }?.compacted.index ?? 0
             if start > state.logIndex {
                 faults.append(
-                    "\(folder): \(id) ends at entry \(state.logIndex), but its log starts after "
-                        + "\(start)")
+                    "\(folder): \(id.name) ends at entry \(state.logIndex), but its log starts "
+                        + "after \(start)")
             }
             try check { check throws(StoreError) in try check.readRows(of: state, in: store) }
         }
