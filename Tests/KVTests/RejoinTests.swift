@@ -141,6 +141,15 @@ struct RejoinTests {
         return disk
     }
 
+    @Test("a new learner sends nothing to its predecessor on the same node")
+    func predecessor() throws {
+        let node = try IsolatedConsensus(SimulatedDisk(seed: 1))
+        node.open(5, term: 2, on: [1, 2, 3], learners: [2])
+        node.wait()
+        #expect(node.mail(to: WorkerAddress(node: NodeID(1), worker: .consensus)).contains(.raft))
+        #expect(node.mail(to: WorkerAddress(node: NodeID(2), worker: .consensus)).isEmpty)
+    }
+
     @Test("a log that conflicts with the state's last entry is reset, and the vote is kept")
     func contradiction() throws {
         let disk = try Self.diskWithEntries()
