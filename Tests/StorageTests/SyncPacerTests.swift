@@ -88,9 +88,10 @@ struct SyncPacerTests {
         #expect(disk.latencyMax <= 2 * disk.writeSteps)
     }
 
-    @Test("a disk that is slower than the interval gets no extra delay")
-    func slowDisk() {
+    @Test("a disk that is slower than the interval gets no extra delay", arguments: [300, 2_000])
+    func slowDisk(messageBytes: Int) {
         var disk = PacedDisk()
+        disk.messageBytes = messageBytes
         disk.writeSteps = 250
         disk.run(every: 12)
         #expect(disk.writes == 800 && disk.latencyMax <= 2 * disk.writeSteps)

@@ -30,29 +30,30 @@ package struct SyncPacer {
     private var overlaps = 0
     /// The batches that were submitted and have not completed.
     package private(set) var batchesInFlight = 0
-    /// The earliest start of the next write, or nil if no pause follows the last one.
-    private var nextStart: Instant?
+    /// The earliest start of the next paced write.
+    private var nextStart = Instant.zero
 
     package init() {}
 
     /// Whether batches may go to the log now. A paced write also waits for the one before it.
     package func maySubmit(at now: Instant) -> Bool {
-        guard let nextStart else { return true }
-        return now >= nextStart && batchesInFlight == 0
+        !isPacing || now >= nextStart && batchesInFlight == 0
     }
 
     /// The end of the current pause, if there is one.
     package func pauseEnd(at now: Instant) -> Instant? {
-        nextStart.flatMap { now < $0 ? $0 : nil }
+        isPacing && now < nextStart ? nextStart : nil
     }
 
-    /// Records that batches went to the log. No pause follows a large write, which already serves
-    /// many messages, or one that needs no sync.
-    package mutating func noteSubmitted(batches: Int, bytes: Int, isDurable: Bool, at now: Instant)
-    {
+    /// Records that batches went to the log. A large write, which already serves many messages,
+    /// stops the pacing until the next decision. So does a write that needs no sync.
+    package mutating func noteSubmitted(
+        batches: Int, bytes: Int, isDurable: Bool, at now: Instant
+    ) {
         batchesInFlight += batches
-        let pauses = isPacing && isDurable && bytes <= LogLimits.smallGroupBytesMax
-        nextStart = pauses ? now + Self.interval : nil
+        let isPauseUseful = isDurable && bytes <= LogLimits.smallGroupBytesMax
+        nextStart = isPauseUseful ? now + Self.interval : now
+        if !isPauseUseful { stop() }
     }
 
     /// Records that a write has completed. `hasWaiting` tells whether unsubmitted batches exist.
@@ -68,9 +69,6 @@ package struct SyncPacer {
         overlaps = 0
     }
 
-    /// Ends the current pause and the pacing.
-    package mutating func reset() {
-        isPacing = false
-        nextStart = nil
-    }
+    /// Stops the pacing until the next decision.
+    package mutating func stop() { isPacing = false }
 }

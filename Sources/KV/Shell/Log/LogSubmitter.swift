@@ -45,7 +45,7 @@ final class LogSubmitter: LogPort {
         let now = loop.now
         if completed > 0 { pacer.noteCompleted(batches: completed, hasWaiting: !waiting.isEmpty) }
         completed = 0
-        if !mayPause { pacer.reset() }
+        if !mayPause { pacer.stop() }
         if !waiting.isEmpty, pacer.maySubmit(at: now) { submitWaiting(at: now) }
         if pacer.batchesInFlight > 0 { log.startWrite(on: ring) }
         // New proposals cannot be written during a pause, so they need not wake the loop. The
