@@ -98,6 +98,7 @@ struct OptionTests {
         ("node.name", "edge-1.example", true), ("node.name", "17", false),
         ("node.name", "self", false), ("node.name", "a,b", false), ("node.name", "a:1", false),
         ("cluster.zone", "eu-west-1a", true), ("cluster.zone", "rack 7", false),
+        ("cluster.verifyInterval", "24h", true), ("cluster.verifyInterval", "daily", false),
         ("cluster.ranges.inbox", "1", true), ("cluster.ranges.inbox", "1025", false),
         ("cluster.ranges.dist", "auto", true), ("cluster.ranges.retain", "-1", false),
     ]

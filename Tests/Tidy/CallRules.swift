@@ -29,7 +29,7 @@ enum CallRules {
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
-        "Sources/KV/Shell/Node/NodeStore",
+        "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import Base
 import Foundation
 
 extension ClusterCommand {
@@ -14,8 +15,8 @@ extension ClusterCommand {
 
         /// How often a range is tried if its leader changes or a replica gives no checksum.
         private static let attemptsMax = 3
-        /// Seconds between two attempts, and the longest time between two polls.
-        private static let pauseMax = 0.5
+        /// The time between two attempts, and the longest time between two polls.
+        private static let pauseMax = Duration.milliseconds(500)
 
         @Option(help: "Verify only this range, such as inbox-3.")
         var range: String?
@@ -63,7 +64,7 @@ extension ClusterCommand {
         private func verify(_ id: String, _ client: APIClient) throws(CtlError) -> JSONValue {
             var result: JSONValue = ["range": .text(id), "state": "incomplete"]
             for attempt in 1...Self.attemptsMax {
-                if attempt > 1 { Thread.sleep(forTimeInterval: Self.pauseMax) }
+                if attempt > 1 { BlockingPool.pause(Self.pauseMax) }
                 do throws(CtlError) {
                     result = try runOnce(id, client) ?? result
                 } catch {
@@ -84,10 +85,10 @@ extension ClusterCommand {
             let path = "cluster/ranges/\(id)/verification"
             var status = try client.send(.POST, path)
             let startedAt = status["startedAt"]?.integer ?? 0
-            var pause = 0.01
+            var pause = Duration.milliseconds(10)
             while status["state"] == "running" {
-                Thread.sleep(forTimeInterval: pause)
-                pause = min(2 * pause, Self.pauseMax)
+                BlockingPool.pause(pause)
+                pause = min(pause * 2, Self.pauseMax)
                 status = try client.send(.GET, path)
             }
             return (status["startedAt"]?.integer ?? -1) >= startedAt ? status : nil
