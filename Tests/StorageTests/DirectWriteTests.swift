@@ -193,7 +193,8 @@ struct DirectWriteTests {
         #expect(isSame)
     }
 
-    /// A writer that has synced once and whose thread is idle, so that the ring gets the next group.
+    /// A writer that has synced once and whose thread is idle, so that the ring gets the next
+    /// group.
     private static func idleWriter(
         _ files: LogOnFiles, _ ring: WriteRing, _ done: CompletionCount
     ) -> LogWriter {

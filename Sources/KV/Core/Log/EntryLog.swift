@@ -5,11 +5,11 @@ import Base
 /// ```
 ///   segment 7 [head | summary | group | group ...]  segment 8 [head | summary | group <- here
 /// ```
-/// Owned by one thread at a time. It appends the queued batches as one group and fsyncs once, and only then
-/// may anything act on them. Each segment begins with a summary of every range, so the oldest
-/// segments can be removed as soon as the state store or a later segment holds all their entries.
-/// Nothing is modified in place. After a failed write or fsync, the log must not be used again and
-/// the call must not be retried: see `LogWriter`.
+/// Owned by one thread at a time. It appends the queued batches as one group and fsyncs once, and
+/// only then may anything act on them. Each segment begins with a summary of every range, so the
+/// oldest segments can be removed as soon as the state store or a later segment holds all their
+/// entries. Nothing is modified in place. After a failed write or fsync, the log must not be used
+/// again and the call must not be retried: see `LogWriter`.
 package final class EntryLog {
     private let disk: any LogDisk
     private let identity: LogIdentity

@@ -10,8 +10,8 @@ import Base
 /// A pause is useless if the clients wait for each acknowledgement before they send again: it only
 /// slows them down. The pacer tells the two cases apart by counting *overlaps*, which are writes
 /// during which the next batch arrived. Independent clients cause overlaps with or without pauses.
-/// Clients that wait have all sent during the pause, so their overlaps end as soon as pacing starts.
-/// The pacer then stops, and does not try again for `retryWrites` writes.
+/// Clients that wait have all sent during the pause, so their overlaps end as soon as pacing
+/// starts. The pacer then stops, and does not try again for `retryWrites` writes.
 ///
 /// Owned by the cluster loop. It affects only when a batch is written, never its order.
 package struct SyncPacer {
