@@ -23,11 +23,11 @@ package struct VersionState: Sendable {
     /// understands of it would make the replica differ from the others.
     @inline(__always)
     func require(_ version: ClusterVersion, for range: RangeID) {
-        if version > supported.newest { exit(version, range) }
+        if version > supported.newest { refuse(version, range) }
     }
 
     @inline(never)
-    private func exit(_ version: ClusterVersion, _ range: RangeID) -> Never {
+    private func refuse(_ version: ClusterVersion, _ range: RangeID) -> Never {
         exitProcess(
             because: "range \(range) uses cluster version \(version), but this release works with "
                 + "\(supported); the upgrade was finalized, so start the later release")
