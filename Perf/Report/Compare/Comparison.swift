@@ -122,7 +122,13 @@ private final class RunningTable: Sendable {
     /// Returns the running broker for `spec`, or starts one.
     func broker(_ spec: BrokerSpec, in directory: String) throws -> StartedBroker {
         if let running = contents.withLock({ $0.brokers[spec.name] }) { return running }
-        contents.withLock { $0.isStarting = true }
+        let mayStart = contents.withLock { contents in
+            contents.isStarting = !contents.isEnding
+            return contents.isStarting
+        }
+        guard mayStart else {
+            throw ComparisonError(subject: spec.name, reason: "the comparison was cancelled")
+        }
         defer { contents.withLock { $0.isStarting = false } }
         let broker = try StartedBroker.start(spec, in: directory) {
             contents.withLock { $0.isEnding }
