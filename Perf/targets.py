@@ -13,6 +13,7 @@ import pathlib
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -134,6 +135,8 @@ def main() -> int:
     if options.list:
         print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in options.rows))
         return 0
+    # Unwind, so that a running comparison is stopped and waited for.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     options.out.mkdir(parents=True, exist_ok=True)
     results, status = Results.read(options.out / "results.json"), 0
     for row in [] if options.no_run else options.rows:

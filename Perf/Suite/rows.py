@@ -10,6 +10,8 @@ FLASHMQ = "FlashMQ"
 RABBITMQ = "RabbitMQ"
 FORWARDER = "forwarder"
 PEERS = (MOSQUITTO, FLASHMQ)
+# With one source address, the kernel searches long for a free port once half of them are in use.
+SOURCES = "--ifaddr 127.0.0.2,127.0.0.3,127.0.0.4,127.0.0.5"
 STORED = "pair -q 1 -s 256 --publishers 20 -F 50 --persistent --cross-nodes"
 
 
@@ -68,14 +70,14 @@ ROWS = [
               Target("cpu", 0.4, (FLASHMQ,))),
     saturated("F", "saturated", "F. 128 KiB messages", "large-messages", (*PEERS, FORWARDER),
               Target("cpu", 1, (FLASHMQ,))),
-    Row("G", "memory", "G. Idle connection, persistent session", "preset idle-persistent", PEERS,
+    Row("G", "memory", "G. Idle connection, persistent session", f"preset idle-persistent {SOURCES}", PEERS,
         (Target("bytes", 900),), rounds=1, seconds=1),
-    Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (BASELINE, *PEERS),
+    Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (BASELINE,),
         (Target("p99", 20_000), Target("refused", 0)), rounds=1, uses_tls=True),
     burst("burst-qos0", "1 pair, QoS 0, 16 B"),
     burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
     burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
-    Row("idle", "memory", "Idle connection, clean session", "idle -c 15000", PEERS, rounds=1, seconds=0.5),
+    Row("idle", "memory", "Idle connection, clean session", f"idle -c 15000 {SOURCES}", rounds=1, seconds=0.5),
     Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 1000", rounds=1, seconds=0.5,
         uses_tls=True),
     Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
@@ -83,7 +85,7 @@ ROWS = [
     Row("stored-1n", "stored", "One node", STORED, rounds=1),
     Row("stored-3n", "stored", "Three nodes, three voters", STORED, options=",nodes=3", rounds=1),
     Row("offline", "offline", "1,000 offline sessions", "offline -q 1 -s 256 --subscribers 1000 --messages 100 -F 20",
-        (MOSQUITTO,), rounds=1),
+        rounds=1),
     bifromq("true_2k_2k_q0_p32_100mps", 1, 1),
     bifromq("true_2k_2k_q1_p32_100mps", 1, 1),
     bifromq("true_100k_100k_q1_p256_1mps", 1, 1),
