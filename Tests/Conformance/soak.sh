@@ -7,7 +7,8 @@ set -uo pipefail
 cd "$(dirname "$0")/../.."
 seeds="${1:-20}" seconds="${2:-10}"
 mqload="${MQLOAD:-$(command -v mqload)}"
-if [ ! -x "$mqload" ]; then
+shared="${APUS_SHARED:-$(dirname "$PWD")/shared}"
+if [ ! -x "$mqload" ] && [ ! -d "$shared/mqload" ]; then
     if [ -n "${MQLOAD_OPTIONAL:-}" ]; then
         echo "skipped: the soak test needs mqload, which was not found"
         exit 0
@@ -16,6 +17,11 @@ if [ ! -x "$mqload" ]; then
     exit 1
 fi
 . Tests/Conformance/serve.sh
+if [ ! -x "$mqload" ]; then
+    cp -r "$shared/mqload" "$work/mqload" && chmod -R u+w "$work/mqload"
+    make -s -C "$work/mqload" mqload || exit 1
+    mqload="$work/mqload/mqload"
+fi
 
 failed=0 runs=0
 # A server for each run: retained messages of earlier runs would make replays longer than half of a

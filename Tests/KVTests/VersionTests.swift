@@ -29,7 +29,9 @@ struct VersionTests {
         Self.propose(2, in: Self.next, rig)
         Self.propose(3, in: Self.current, rig)
         #expect(rig.state.version == Self.next)
-        #expect(try AppliedState(rig.state.row.value.span.bytes).version == Self.next)
+        let row = rig.state.row.value
+        let stored = try AppliedState(row.span.bytes)
+        #expect(stored.version == Self.next)
     }
 
     @Test("a leader does not append a proposal of a version that it does not know")
