@@ -63,8 +63,10 @@ package struct StateRepair: Sendable {
         guard nodeCount >= 2 else { return false }
         let store = try? RocksStateStore(readOnly: directory.statePath)
         let states = store.flatMap { try? AppliedState.all(in: $0) }
-        if nodeCount > 2 { return states?.contains(where: \.members.isAlone) != true }
-        return states?.contains { $0.members.needsVote(of: directory.identity.node) } == false
+        let node = directory.identity.node
+        // Learners cannot elect a leader that would rebuild the only voter.
+        if nodeCount > 2 { return states?.contains { $0.members.voters == [node] } != true }
+        return states?.contains { $0.members.needsVote(of: node) } == false
     }
 
     // MARK: At the start
