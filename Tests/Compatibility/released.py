@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that a binary opens the data of every release, and still offers the interface of release 5f030c5.
 
-In each folder format-N, single.tar.xz and cluster.tar.xz hold the data directories of one node and of three. Half of the
-content is in a checkpoint and half only in the log. Each of the tenants `default` and `acme` has:
+In each folder format-N, single.tar.xz and cluster.tar.xz hold the data directories of one node and of three. Half of
+the content is in a checkpoint and half only in the log. Each of the tenants `default` and `acme` has:
 
 - the sessions `device-0` to `device-19`, each with one subscription and 50 queued messages (QoS 1 or 2),
 - the session `worker`, a member of `$share/pool/jobs/+`, and 50 messages queued for that group,
