@@ -216,6 +216,8 @@ class KeySetTests(harness.ClusterTest):
     def test_rotation_and_outage(self):
         secret = {"kty": "oct", "kid": "secret", "k": base64.urlsafe_b64encode(SECRET.encode()).decode()}
         self.serve({"kty": "future"}, 7, secret, web_key(RSA, "RS256", "first") | {"alg": "RS256"})
+        # A fetch of the previous set may still be running, and a login waits only for that one.
+        harness.wait_until(lambda: self.login(RSA, "RS256", "first") == 0)
         established = self.connect(self.node, password=token(RSA, "RS256", "first", aud=None))
         self.assertEqual(self.login(SECRET, "HS256", "secret"), BAD_PASSWORD)
         self.assertEqual(self.login(RSA, "PS256", "first"), BAD_PASSWORD)
