@@ -32,5 +32,10 @@ extension ConsensusMachine {
         // the range.
         settle(group)
         retire(group)
+        // The leader of an idle range sends nothing, so it would not notice until the next write.
+        for node in sound {
+            sendReplicaGone(
+                group.range, group.node.id, to: WorkerAddress(node: node, worker: .consensus))
+        }
     }
 }
