@@ -327,6 +327,28 @@ struct GroupTests {
         #expect(other.host.store.isEmpty)
     }
 
+    @Test(
+        "a group that ends long after a message still deduplicates it, except in a format 1 log",
+        arguments: [(ClusterVersion.rollingUpgrades, InsertOutcome.duplicate), (.legacy, .stored)])
+    func endsLate(version: ClusterVersion, outcome: InsertOutcome) throws {
+        let message = InsertCommand.Message(
+            record: [0x31], source: OutboxSource(identity: 7, origin: 1, sequence: 3),
+            receivers: [
+                .init(
+                    clientID: group.clientID, incarnation: 0,
+                    options: DeliveryOptions(qos: 2, retain: false, queuesQoS0: false))
+            ])
+        let insert = InboxCommand.insert(InsertCommand(tenant: group.tenant, messages: [message]))
+        host.version = version
+        _ = try #require(join("anna"))
+        #expect(InboxHarness.outcomes(host.apply(insert)) == [.stored])
+        host.pass(seconds: 200)
+        #expect(leave("anna") == 0)
+        host.pass(seconds: 1)
+        _ = try #require(join("bert"))
+        #expect(InboxHarness.outcomes(host.apply(insert)) == [outcome])
+    }
+
     @Test("a client cannot attach under a group's ID, and non-members get no messages")
     func strangers() throws {
         let incarnation = try #require(join("anna"))

@@ -13,6 +13,7 @@ final class InboxHarness {
     var index: UInt64 = 0
     var now: UInt64
     var term: UInt64 = 1
+    var version = VersionRange.supported.newest
     var isLeader = true
     var lastTicket: UInt64 = 0
     /// Query responses by ticket.
@@ -36,7 +37,8 @@ final class InboxHarness {
 
     var position: ApplyPosition {
         ApplyPosition(
-            index: index, time: WallTime(milliseconds: now), term: term, isLeader: isLeader)
+            index: index, time: WallTime(milliseconds: now), version: version, term: term,
+            isLeader: isLeader)
     }
 
     func lead() {

@@ -63,7 +63,7 @@ package enum InboxLimits {
     /// How long an outbox message may still be resent. This is several times `retryMilliseconds`,
     /// to allow for a failover to another node.
     package static let sourceMarkMilliseconds: UInt64 = 60_000
-    /// How long the deduplication state of an ended shared group is kept after its last message.
+    /// How long the deduplication state of an ended shared group is kept.
     package static let endedGroupMilliseconds: UInt64 = 60_000
     /// The maximum number of idempotency keys per publisher identity, and how long each key is
     /// kept.

@@ -220,7 +220,7 @@ extension InboxMachine {
         _ command: GroupLeaveCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
         guard let index = group(command.group, output) else { return }
-        let left = removeMember(index, command.member, output)
+        let left = removeMember(index, command.member, position, output)
         if left > 0 { dispatchGroup(index, output) }
         output.result.append(status: .ok)
         output.result.append(bigEndian: UInt64(left))
@@ -228,7 +228,9 @@ extension InboxMachine {
 
     /// Removes a member and returns the number of remaining members. If any remain, the caller must
     /// call `dispatchGroup`. Removing the last member ends the group.
-    func removeMember(_ index: Int32, _ member: [UInt8], _ output: MachineOutput) -> Int {
+    func removeMember(
+        _ index: Int32, _ member: [UInt8], _ position: ApplyPosition, _ output: MachineOutput
+    ) -> Int {
         let extras = extras(index)
         if extras.hasMember(member) {
             extras.members.remove(at: extras.memberIndex(member))
@@ -238,7 +240,9 @@ extension InboxMachine {
         removeTaken(index, by: member, output)
         let left = extras.members.count
         sessions[index].pointee.leases?.remove(member)
-        if left == 0 { endGroup(index, output) }
+        guard left == 0 else { return left }
+        if position.version >= .rollingUpgrades { renewSources(index, output) }
+        endGroup(index, output)
         return left
     }
 

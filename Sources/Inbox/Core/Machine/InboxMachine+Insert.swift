@@ -268,6 +268,15 @@ extension InboxMachine {
         put(output)
     }
 
+    /// Keeps the deduplication state of an ending group for `endedGroupMilliseconds` from now. That
+    /// time counts from the latest use of any source, so renewing one is enough.
+    func renewSources(_ index: Int32, _ output: MachineOutput) {
+        guard let first = extras(index).sources.first else { return }
+        let source = OutboxSource(
+            identity: first.identity, origin: first.origin, sequence: first.entries.highest)
+        mark(index, source, output)
+    }
+
     /// Makes room for the deduplication state of another publisher. The least recently used
     /// publishers are evicted if their messages can no longer be resent, or if there are too many.
     /// Publishers last seen in the same second are evicted in a batch, so that a long list is not
