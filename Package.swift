@@ -49,7 +49,7 @@ func module(_ name: String, _ imports: [String]) -> Target {
 // optimization, while the code under test stays optimized. These suites compute a lot themselves.
 let optimisedTests = [
     "BaseTests", "MQTTTests", "WebSocketTests", "RaftTests", "DistTests", "MicroTests", "Tidy",
-    "TestKitTests", "CheckerTests",
+    "TestKitTests", "CheckerTests", "ClusterLinksTests",
 ]
 
 func tests(
