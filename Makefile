@@ -91,10 +91,10 @@ deb: stage ## build a Debian package in .build/dist
 
 packaging-test: dist deb ## as root: test the package, tarball, image and chart [FILTER=test_name.py]
 	Packaging/install-deps.sh --packaging
-	Tests/Packaging/run.sh $(FILTER)
+	Tests/System/Packaging/run.sh $(FILTER)
 
 install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker
-	Tests/Packaging/install-from-clone.sh
+	Tests/System/Packaging/install-from-clone.sh
 
 ##@ Further tests
 
@@ -105,12 +105,12 @@ conformance: deps ## run the conformance tests on both pollers, with faults, on 
 
 compatibility: deps ## check released data directories and the released interface
 	$(SWIFT) build $(RELEASE) --product apus
-	Tests/Compatibility/released.py .build/release/apus
+	Tests/System/Compatibility/released.py .build/release/apus
 
 .PHONY: end-to-end
-end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd [FILTER=test_name.py]
+end-to-end: deps .build-python/installed ## test the binary with Tests/System/EndToEnd [FILTER=test_name.py]
 	$(SWIFT) build $(RELEASE) --product apus
-	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
+	.build-python/bin/python -B -m unittest discover --start-directory Tests/System/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
 .PHONY: repair-test
@@ -120,32 +120,32 @@ repair-test: ## damage the files of a running node, and check that it is rebuilt
 .PHONY: backup-scaling
 backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=50000]
 	$(SWIFT) build $(RELEASE) --product apus
-	python3 -B Tests/EndToEnd/measure_backup.py $(MESSAGES)
+	python3 -B Tests/System/EndToEnd/measure_backup.py $(MESSAGES)
 
 .PHONY: console-test
 console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
 	Packaging/install-deps.sh --console
 	$(SWIFT) build $(RELEASE) --product apus
-	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/EndToEnd /usr/bin/python3 -B -m unittest \
-		discover --start-directory Tests/Console
+	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/System/EndToEnd /usr/bin/python3 -B -m unittest \
+		discover --start-directory Tests/System/Console
 
 .PHONY: monitoring
 monitoring: ## check /metrics, the alerts and the dashboard with promtool and Prometheus
 	Packaging/install-deps.sh --monitoring
 	$(SWIFT) build $(RELEASE) --product apus
-	python3 -B Tests/Monitoring/check_monitoring.py
+	python3 -B Tests/System/Monitoring/check_monitoring.py
 
 .PHONY: callback-latency
 callback-latency: deps ## compare established clients' latency with a hanging callback and without
 	$(SWIFT) build $(RELEASE) --product apus
-	python3 -B Tests/EndToEnd/measure_callback_latency.py
+	python3 -B Tests/System/EndToEnd/measure_callback_latency.py
 
 .PHONY: paging
 paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
 	$(SWIFT) build $(RELEASE) --product apus
-	python3 -B Tests/EndToEnd/measure_paging.py $(SESSIONS)
+	python3 -B Tests/System/EndToEnd/measure_paging.py $(SESSIONS)
 
-.build-python/installed: Tests/EndToEnd/requirements.txt
+.build-python/installed: Tests/System/EndToEnd/requirements.txt
 	Packaging/install-deps.sh --lint
 	python3 -m venv --clear .build-python
 	.build-python/bin/pip install --quiet --disable-pip-version-check --requirement $<
@@ -154,18 +154,18 @@ paging: deps ## time the first and last page of a long session list [SESSIONS=10
 .PHONY: fuzz-api
 fuzz-api: deps .build-python/installed ## run schemathesis against the API of three nodes [ARGS="--max-examples 100"]
 	.build-python/bin/pip install --quiet --disable-pip-version-check \
-		--requirement Tests/EndToEnd/requirements-fuzz.txt
+		--requirement Tests/System/EndToEnd/requirements-fuzz.txt
 	$(SWIFT) build $(RELEASE) --product apus
-	.build-python/bin/python -B Tests/EndToEnd/fuzz_api.py $(ARGS)
+	.build-python/bin/python -B Tests/System/EndToEnd/fuzz_api.py $(ARGS)
 
 .PHONY: embedding
 embedding: deps ## build and run the example of Docs/EMBEDDING.md against the last commit
-	Tests/Embedding/check_example.py $(ARGS)
+	Tests/System/Embedding/check_example.py $(ARGS)
 
 differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
 	Packaging/install-deps.sh --mosquitto
 	$(SWIFT) build $(RELEASE) --product apus
-	Tests/Access/mosquitto_differential.py $(ARGS)
+	Tests/System/Access/mosquitto_differential.py $(ARGS)
 
 clients: ## test with third-party MQTT clients
 	Packaging/install-deps.sh --clients
@@ -198,7 +198,7 @@ fuzz-files: deps ## fuzz the parsers of rule, ban, password and key files [EACH=
 data: ## store data directories and golden bytes for the tests of later releases (VERSION=x.y.z)
 	APUS_WRITE_DATA=$(VERSION) $(MAKE) core FILTER="'EarlierDataTests|ReleasedBytesTests'"
 	$(SWIFT) build $(RELEASE) --product apus
-	Tests/Compatibility/archive.py .build/release/apus
+	Tests/System/Compatibility/archive.py .build/release/apus
 
 ##@ Benchmarks
 
@@ -298,7 +298,7 @@ elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="
 .PHONY: upgrade-test endurance
 upgrade-test: deps ## upgrade three nodes to a next version under load, roll back and finalize
 	$(SWIFT) build $(RELEASE) --product apus
-	SWIFT="$(SWIFT)" Tests/Compatibility/build-next.sh
+	SWIFT="$(SWIFT)" Tests/System/Compatibility/build-next.sh
 	Tests/Checker/upgrade.py .build/release/apus .build-next/.build/release/apus
 
 endurance: deps ## run three nodes for an hour under load, faults and splits [ARGS="--minutes 10"]
@@ -327,4 +327,4 @@ power-cuts: deps ## apus loses its power under random clients [ROUNDS=n]
 examples: ## as root: runs the shell examples of README.md and the manual; skipped otherwise
 	Packaging/install-deps.sh --examples
 	$(SWIFT) build $(RELEASE) --product apus
-	Tests/Examples/run_examples.py .build/release/apus
+	Tests/System/Examples/run_examples.py .build/release/apus

@@ -263,7 +263,7 @@ struct OpenAPITests {
                 seen.insert(exchange.operation)
             }
         }
-        // Tests/EndToEnd calls the operations for troubleshooting.
+        // Tests/System/EndToEnd calls the operations for troubleshooting.
         let required = operations.filter { $1.description["tags"] != .list(["troubleshooting"]) }
         #expect(Set(required.keys).subtracting(seen) == [])
     }

@@ -3,7 +3,7 @@ import Base
 import Policy
 import Testing
 
-/// Tests/EndToEnd/test_api_access.py calls every route with every role.
+/// Tests/System/EndToEnd/test_api_access.py calls every route with every role.
 @Suite("Roles, tenants and audit events", .serialized, .ownThreads)
 struct RoleTests {
     /// Each key is the same as its name.

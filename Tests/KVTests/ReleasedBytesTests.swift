@@ -6,7 +6,8 @@ import TestKit
 import Testing
 
 /// Compares encodings with the bytes of each released cluster version, which are kept in
-/// `Tests/Compatibility/format-N/golden.txt`. Those files never change. `make data` adds one.
+/// `Tests/System/Compatibility/format-N/golden.txt`. Those files never change. `make data` adds
+/// one.
 struct ReleasedBytesTests {
     private static let node = NodeID(0x0102)
     private static let worker = WorkerAddress(node: node, worker: WorkerIndex(3))
@@ -80,7 +81,8 @@ struct ReleasedBytesTests {
         arguments: VersionRange.supported.oldest.rawValue...VersionRange.supported.newest.rawValue)
     func golden(number: UInt8) throws {
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .deletingLastPathComponent().appendingPathComponent("Compatibility/format-\(number)")
+            .deletingLastPathComponent()
+            .appendingPathComponent("System/Compatibility/format-\(number)")
         let file = folder.appendingPathComponent("golden.txt")
         let samples = Self.samples(in: ClusterVersion(rawValue: number))
         if !FileManager.default.fileExists(atPath: file.path) {

@@ -2,7 +2,8 @@ import Base
 import Policy
 import Testing
 
-/// Expected values are mosquitto's; `Tests/Access/mosquitto_differential.py` compares the brokers.
+/// Expected values are mosquitto's; `Tests/System/Access/mosquitto_differential.py` compares the
+/// brokers.
 @Suite("mosquitto's files")
 struct MosquittoFileTests {
     private func table(_ text: String) throws -> AccessTable {

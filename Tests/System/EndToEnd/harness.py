@@ -14,7 +14,7 @@
             self.assertEqual(response.status, 200, response)
             self.assertEqual(client.receive().topic, "a/b")
 
-Run one file with `python3 -B -m unittest discover -s Tests/EndToEnd -p test_users.py`.
+Run one file with `python3 -B -m unittest discover -s Tests/System/EndToEnd -p test_users.py`.
 """
 
 import collections
@@ -32,7 +32,7 @@ import unittest
 
 from mqtt_client import Client
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 BINARY = os.path.abspath(os.environ.get("APUS_BINARY", ROOT / ".build/release/apus"))
 PATIENCE_SECONDS = 60
 # The variables of the build and of the caller's shell must not configure the nodes or `apus ctl`.

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Checker"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Checker"))
 from wire import frames, packet, text  # noqa: E402
 
 PATIENCE_SECONDS = 30

@@ -13,8 +13,8 @@ import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "Tests/EndToEnd"))
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT / "Tests/System/EndToEnd"))
 from harness import PATIENCE_SECONDS, wait_until  # noqa: E402
 from mqtt_client import Client  # noqa: E402
 

@@ -1,4 +1,4 @@
-"""/metrics and /api/v1/cluster/metrics of three nodes. Tests/Monitoring checks them with Prometheus."""
+"""/metrics and /api/v1/cluster/metrics of three nodes. Tests/System/Monitoring checks them with Prometheus."""
 
 import re
 import time

@@ -21,7 +21,7 @@ import threading
 import time
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 PACKAGING = REPOSITORY / "Packaging"
 STAGE = REPOSITORY / ".build/stage"
 DIST = REPOSITORY / ".build/dist"

@@ -39,6 +39,6 @@ class ClusterVersionTests(harness.ClusterTest):
 class NextVersionTests(unittest.TestCase):
     def test_the_patch_of_the_upgrade_test_applies(self):
         done = subprocess.run(
-            ["git", "apply", "--check", "Tests/Compatibility/next-version.patch"],
+            ["git", "apply", "--check", "Tests/System/Compatibility/next-version.patch"],
             cwd=harness.ROOT, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -1,4 +1,4 @@
-"""How the web console is served. Tests/Console drives its pages with a browser."""
+"""How the web console is served. Tests/System/Console drives its pages with a browser."""
 
 import harness
 

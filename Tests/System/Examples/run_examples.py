@@ -37,7 +37,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 # These pages start from a fresh clone, so they must put `apus` on the PATH themselves.
 FIRST_PAGES = ["README.md", "Docs/GETTING-STARTED.md"]
 PAGES = [*FIRST_PAGES, "Docs/SECURITY.md", "Docs/MIGRATING.md", "Docs/API.md", "Docs/CTL.md", "Docs/TROUBLESHOOTING.md"]

@@ -2,7 +2,7 @@
 # Clones the committed state, runs `make install`, deletes the clone, and uses the installed broker.
 # This is a full build. The broker listens on a Unix socket in a temporary directory.
 set -euo pipefail
-repository=$(realpath "$(dirname "$0")/../..")
+repository=$(realpath "$(dirname "$0")/../../..")
 work=$(mktemp -d)
 broker=
 trap '[ -z "$broker" ] || { kill "$broker"; wait; }; rm -rf "$work"' EXIT

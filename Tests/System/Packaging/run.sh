@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Runs the packaging tests on .build/stage and .build/dist.
 #
-#   Tests/Packaging/run.sh [FILE_PATTERN]
+#   Tests/System/Packaging/run.sh [FILE_PATTERN]
 #
 # Needs root, Debian and a Debian mirror (MIRROR=url chooses one). The chart's tests need Helm, and
 # the test of the Compose file needs HAProxy. Tests say so when they skip. TARBALL_SUITE=name tests
 # the tarball on another Debian release.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 export PATH="$PATH:/usr/sbin:/sbin"
 
 if ! unshare --mount --net --pid --fork true 2>/dev/null; then
@@ -16,5 +16,5 @@ if ! unshare --mount --net --pid --fork true 2>/dev/null; then
 fi
 python=python3
 "$python" -c 'import yaml' 2>/dev/null || python=/usr/bin/python3
-exec "$python" -B -m unittest discover --verbose --start-directory Tests/Packaging \
+exec "$python" -B -m unittest discover --verbose --start-directory Tests/System/Packaging \
     --pattern "${1:-test_*.py}"

@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each alert must fire for the instance or job `bad`, and not for `good`.
-rule_files: [../../Packaging/Monitoring/alerts.yaml]
+rule_files: [../../../Packaging/Monitoring/alerts.yaml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

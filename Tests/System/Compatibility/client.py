@@ -6,7 +6,7 @@ from pathlib import Path
 
 from broker import PATIENCE_SECONDS, Failure
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Checker"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Checker"))
 from wire import frames, packet, text  # noqa: E402
 
 CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK = 0x20, 0x30, 0x40, 0x50, 0x60, 0x70, 0x90
