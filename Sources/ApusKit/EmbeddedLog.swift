@@ -1,6 +1,5 @@
 import Base
 import EventLoops
-import Foundation
 import Policy
 
 /// Passes log lines to the host program on a thread of its own, so that a loop never waits for it.
@@ -16,10 +15,7 @@ final class EmbeddedLog: Sendable {
 
     init(level: EventLevel, output: (@Sendable (EventLevel, String) -> Void)?) {
         self.level = level
-        self.output =
-            output ?? {
-                try? FileHandle.standardError.write(contentsOf: Data("\($0) \($1)\n".utf8))
-            }
+        self.output = output ?? { StandardError.write("\($0) \($1)\n") }
     }
 
     func write(_ level: EventLevel, _ text: String) {

@@ -1,7 +1,6 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
 
 /// Carries requests to stop an embedded node to its loops, and its end to the waiting tasks.
 ///
@@ -53,9 +52,10 @@ final class NodeLifetime: Sendable {
         guard isGraceful else { return handle.stop() }
         guard isFirst else { return }
         handle.drain()
-        Thread.detachNewThread { [over] in
+        let hasTimeout = DetachedThread.start(name: "apus-drain") { [over] in
             if !ThreadPause.wait(for: over, within: drainTimeout) { handle.stop() }
         }
+        if !hasTimeout { handle.stop() }
     }
 
     func wake() { state.withLock { $0.running }?.handle.wake() }

@@ -1,7 +1,8 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
+import FoundationEssentials
+import Glibc
 import Policy
 
 /// The thread that starts an embedded node, owns it while it runs, and releases it.
@@ -18,7 +19,7 @@ struct NodeThread {
     }
 
     func start(_ started: Started) {
-        let thread = Thread {
+        let hasStarted = DetachedThread.start(name: "apus") {
             do throws(ApusNode.Failure) {
                 try run(started)
             } catch {
@@ -26,8 +27,9 @@ struct NodeThread {
             }
             lifetime.finish()
         }
-        thread.name = "apus"
-        thread.start()
+        if hasStarted { return }
+        started.resume(returning: .failure(ApusNode.Failure(.host, "cannot start a thread")))
+        lifetime.finish()
     }
 
     /// Returns when the node has stopped. Throws only before `started` has been resumed.

@@ -1,7 +1,7 @@
 import Admin
 import Base
 import Broker
-import Foundation
+import Glibc
 import Policy
 
 /// Carries out what the HTTP API asks of the process: audit events, reloads and log levels.

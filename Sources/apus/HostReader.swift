@@ -1,7 +1,8 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
+import Glibc
+import Policy
 
 /// Reads the host properties that the preflight checks need. Values that cannot be read are
 /// omitted.
@@ -25,7 +26,6 @@ enum HostReader {
     /// Reads a small procfs or sysfs file, without the trailing newline.
     private static func text(_ path: String) -> String? {
         guard let bytes = try? FileBytes.read(path, limit: 64 << 10) else { return nil }
-        return String(decoding: bytes, as: UTF8.self)
-            .trimmingCharacters(in: .whitespacesAndNewlines)
+        return String(decoding: bytes, as: UTF8.self).trimmed
     }
 }

@@ -1,5 +1,6 @@
 import Base
-import Foundation
+import EventLoops
+import FoundationEssentials
 import Policy
 
 /// The process log. A dedicated thread writes the lines to standard error, so a slow reader never
@@ -42,9 +43,9 @@ final class ProcessLog: Sendable {
 
     /// Waits for up to one second until all queued lines have been written.
     func flush() {
-        let done = DispatchSemaphore(value: 0)
-        guard pool.submit({ done.signal() }) else { return }
-        _ = done.wait(timeout: .now() + 1)
+        let done = Latch()
+        guard pool.submit({ done.open() }) else { return }
+        _ = ThreadPause.wait(for: done, within: .seconds(1))
     }
 
     private func put(_ line: String) {
@@ -58,15 +59,7 @@ final class ProcessLog: Sendable {
             : render(
                 .warning, "\(suppressed) log lines were dropped because standard error is too slow",
                 [("droppedLines", .number(suppressed))], at: Date())
-        let bytes = Array((note + line).utf8)
-        var sent = 0
-        while sent < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Foundation.write(STDERR_FILENO, $0.baseAddress! + sent, bytes.count - sent)
-            }
-            if count <= 0 && errno != EINTR { return }
-            sent += max(count, 0)
-        }
+        StandardError.write(note + line)
     }
 
     private func render(_ level: EventLevel, _ text: String, _ fields: Fields, at date: Date)

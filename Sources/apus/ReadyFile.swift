@@ -1,7 +1,7 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
+import Glibc
 import Policy
 
 /// The ready file: one JSON object that tells the parent process about the running node. Written
@@ -24,7 +24,7 @@ struct NodeReport {
     var listeners: [(name: String, address: String)]
 
     init(_ node: Node, _ options: NodeOptions, _ admin: AdminPorts) {
-        pid = ProcessInfo.processInfo.processIdentifier
+        pid = getpid()
         version = Release.version
         poller = node.pollerKind == .uring ? "io_uring" : node.pollerKind.rawValue
         loops = options.loops.workers

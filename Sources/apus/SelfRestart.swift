@@ -1,6 +1,6 @@
 import Base
 import EventLoops
-import Foundation
+import Glibc
 
 /// Restarts the node with `execv` after the cluster has fenced it, because it was stalled or
 /// partitioned for so long that other nodes took over its sessions.
@@ -54,7 +54,7 @@ enum SelfRestart {
     /// Marks all descriptors close-on-exec. Otherwise ports that were not opened by the event loops
     /// would stay bound.
     private static func releaseDescriptors() {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
+        let names = (try? Directory.names(in: "/proc/self/fd")) ?? []
         for descriptor in names.compactMap({ Int32($0) }) where descriptor > 2 {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         }

@@ -3,7 +3,8 @@ import ArgumentParser
 import Base
 import Broker
 import EventLoops
-import Foundation
+import FoundationEssentials
+import Glibc
 import Integrations
 import KV
 import Policy

@@ -1,7 +1,7 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
+import Glibc
 import Integrations
 import Policy
 
@@ -50,9 +50,7 @@ final class ServeControl: @unchecked Sendable {
 
     func start() {
         admin.control.nodeStarted(node)
-        let thread = Thread { self.run() }
-        thread.name = "control"
-        thread.start()
+        DetachedThread.start(name: "control") { self.run() }
     }
 
     private func run() {

@@ -1,6 +1,6 @@
 import Base
 import EventLoops
-import Foundation
+import Glibc
 
 /// Handles signals and systemd's start timeout during startup, when a node may wait a long time for
 /// the other nodes of its cluster. A reload is deferred until the node is serving.
@@ -16,12 +16,11 @@ final class StartWatch: Sendable {
 
     /// `obstacle` returns what the node is waiting for, or an empty string if that is unknown.
     init(_ log: ProcessLog, _ systemd: SystemdLink, obstacle: @escaping @Sendable () -> String) {
-        let thread = Thread { [self] in
+        let hasStarted = DetachedThread.start(name: "start") { [self] in
             run(log, systemd, obstacle)
             gate.open()
         }
-        thread.name = "start"
-        thread.start()
+        if !hasStarted { gate.open() }
     }
 
     private func run(_ log: ProcessLog, _ systemd: SystemdLink, _ obstacle: () -> String) {

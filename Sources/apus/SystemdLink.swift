@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import Glibc
 import Policy
 
 /// Reports the node's state to systemd over the datagram socket named in NOTIFY_SOCKET. Does

@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import FoundationEssentials
 import Policy
 
 /// Posts events to one URL in order, one batch at a time, and retries a batch that fails.
@@ -129,7 +129,8 @@ final class WebhookEndpoint: Sendable {
     private func deliver(_ batch: [EncodedPlatformEvent]) async -> Attempt {
         let items = batch.map(\.json).joined(separator: [UInt8(ascii: ",")])
         let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
-        let id = "msg_" + SecureRandom.bytes(16).map { String(format: "%02x", $0) }.joined()
+        let digits = SecureRandom.bytes(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+        let id = "msg_" + digits.joined()
         let start = environment.clock()
         var delay = Self.firstRetryDelay
         while true {
