@@ -8,7 +8,7 @@ import CLinux
 package final class LoopHandle: @unchecked Sendable {
     /// Mail from non-loop threads and its total size in bytes, which `outsideMax` limits.
     private struct ExternalMail {
-        var letters: [[UInt8]] = []
+        var envelopes: [[UInt8]] = []
         var count = 0
     }
 
@@ -58,7 +58,7 @@ package final class LoopHandle: @unchecked Sendable {
     package func post(_ bytes: [UInt8]) -> Bool {
         let isTaken = inbox.withLock { inbox in
             guard inbox.count + bytes.count <= Self.outsideMax else { return false }
-            inbox.letters.append(bytes)
+            inbox.envelopes.append(bytes)
             inbox.count += bytes.count
             return true
         }
@@ -118,9 +118,9 @@ package final class LoopHandle: @unchecked Sendable {
 
     func takeMail() -> [[UInt8]] {
         inbox.withLock { inbox in
-            let letters = inbox.letters
+            let envelopes = inbox.envelopes
             inbox = ExternalMail()
-            return letters
+            return envelopes
         }
     }
 }

@@ -13,15 +13,15 @@ struct DatagramTests {
         let rig = try LoopRig(poller, listeners: [])
         let first = try rig.loop.openDatagrams(Self.any)
         let second = try rig.loop.openDatagrams(Self.any)
-        let letters: [[UInt8]] = [[1, 2, 3], [9], [UInt8](repeating: 7, count: 1_400)]
-        for letter in letters {
-            let isSent = letter.withUnsafeBytes {
+        let datagrams: [[UInt8]] = [[1, 2, 3], [9], [UInt8](repeating: 7, count: 1_400)]
+        for datagram in datagrams {
+            let isSent = datagram.withUnsafeBytes {
                 rig.loop.sendDatagram($0, to: second.address, on: first.socket)
             }
             #expect(isSent)
         }
-        rig.run { rig.handler.datagrams.count == letters.count }
-        #expect(rig.handler.datagrams.map(\.bytes) == letters)
+        rig.run { rig.handler.datagrams.count == datagrams.count }
+        #expect(rig.handler.datagrams.map(\.bytes) == datagrams)
         #expect(rig.handler.datagrams.allSatisfy { $0.from == first.address })
         #expect(rig.handler.datagrams.allSatisfy { $0.socket == second.socket })
         #expect(rig.loop.counters.datagramsIn == 3)

@@ -118,9 +118,9 @@ package final class AdminGateway: Sendable {
         case .failure(let refusal):
             completion(.refused(refusal))
             return nil
-        case .success(let letter):
-            if !letter.handle.post(letter.bytes) { finish(letter.ticket, .refused(.busy)) }
-            return letter.ticket
+        case .success(let envelope):
+            if !envelope.handle.post(envelope.bytes) { finish(envelope.ticket, .refused(.busy)) }
+            return envelope.ticket
         }
     }
 

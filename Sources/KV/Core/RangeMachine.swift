@@ -43,7 +43,7 @@ package protocol RangeMachine: AnyObject {
     /// `system` range uses this.
     func notifyLoops(_ output: MachineOutput)
 
-    /// Serves a read-only query by calling `output.response(ticket)`, in this call or any later
+    /// Serves a read-only query by calling `output.respond(ticket)`, in this call or any later
     /// one.
     func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
 

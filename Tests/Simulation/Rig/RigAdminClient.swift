@@ -16,8 +16,8 @@ package final class RigAdminClient {
         nextTicket += 1
         let rigWorker = rig.rigWorkers[asked ?? worker]
         rig.beginTurn(asked ?? worker)
-        let letter = request.letter(ticket: ticket, to: rig.rigWorkers[worker].worker.address)
-        letter.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
+        let envelope = request.letter(ticket: ticket, to: rig.rigWorkers[worker].worker.address)
+        envelope.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
         return ticket
     }
 

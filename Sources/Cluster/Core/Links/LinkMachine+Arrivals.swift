@@ -21,7 +21,7 @@ extension LinkMachine {
             let size: Int
             switch connection.pointee.phase {
             case .opening, .ending:
-                tell()
+                reportEvents()
                 return bytes.count
             case .handshake:
                 size =
@@ -31,7 +31,7 @@ extension LinkMachine {
             if size == 0 { break }
             offset += size
         }
-        tell()
+        reportEvents()
         return offset
     }
 
@@ -187,7 +187,7 @@ extension LinkMachine {
         counters.bytesIn += UInt64(body.count)
         // Report events first: the owner must learn of a new node epoch before receiving its
         // blocks, and may remove the peer in response.
-        tell()
+        reportEvents()
         guard find(node) != nil else { return }
         port.deliver(body, from: arrival.sender)
     }
@@ -296,7 +296,7 @@ extension LinkMachine {
             case .forgotten: sendForgotten(LinkKey(try reader.readUInt64(span)))
             case nil: throw ByteShortage()
             }
-            tell()
+            reportEvents()
         } catch {
             invariantFailed("malformed link mail of \(bytes.count) bytes between two loops")
         }

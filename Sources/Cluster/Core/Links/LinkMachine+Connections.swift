@@ -101,7 +101,7 @@ extension LinkMachine {
         guard handshake < options.pendingHandshakesMax, connectionList.count <= options.incomingMax
         else {
             turnAway(slot, nil, .limit)
-            return tell()
+            return reportEvents()
         }
     }
 
@@ -129,7 +129,7 @@ extension LinkMachine {
         counters.ended += 1
         guard connection.phase != .ending, connection.isOutgoing else { return }
         lost(connection.peer, failure, wasSteady: isSteady(connection))
-        tell()
+        reportEvents()
     }
 
     private func isSteady(_ connection: LinkConnection) -> Bool {

@@ -91,7 +91,7 @@ package final class LinkMachine<Port: LinkPort> {
         guard node != identity.address.node else { return }
         guard let index = find(node) ?? addPeer(node) else {
             events.append(.unreachable(node, .refused(.limit)))
-            return tell()
+            return reportEvents()
         }
         let peer = peers[pointer: index]
         peer.pointee.isSet = true
@@ -113,7 +113,7 @@ package final class LinkMachine<Port: LinkPort> {
         if let known = peers[pointer: index].pointee.incarnation, known >= incarnation { return }
         _ = meet(index, incarnation)
         resetBackoff(index)
-        tell()
+        reportEvents()
     }
 
     /// Resets the peer's backoff, so that it is dialed at the end of this turn if it has no
@@ -143,7 +143,7 @@ package final class LinkMachine<Port: LinkPort> {
         let peer = peers.remove(index)
         unconfirmed -= peer.queue.byteCount
         events.append(.ended(node, peer.incarnation))
-        tell()
+        reportEvents()
     }
 
     /// Removes a peer permanently. Later handshakes with its ID are rejected as `removed`.
@@ -182,7 +182,7 @@ package final class LinkMachine<Port: LinkPort> {
 
     /// Reports the queued events to the owner. The owner may re-enter the machine with any call, so
     /// call this last or look up all state again afterwards.
-    func tell() {
+    func reportEvents() {
         if events.isEmpty || isReportingEvents { return }
         isReportingEvents = true
         var next = 0
@@ -283,7 +283,7 @@ package final class LinkMachine<Port: LinkPort> {
             }
             dirty.removeAll(keepingCapacity: true)
         }
-        tell()
+        reportEvents()
     }
 
     private func flush(_ index: Int32) {

@@ -156,7 +156,7 @@ package final class GossipNet {
             member.pausedUntil = nil
             let waiting = member.waiting
             member.waiting = []
-            for letter in waiting { deliver(letter.bytes, letter.from, to: index) }
+            for envelope in waiting { deliver(envelope.bytes, envelope.from, to: index) }
         }
     }
 
