@@ -14,7 +14,7 @@ import urllib.request
 from wire import Connection
 
 HERE = pathlib.Path(__file__).resolve().parent
-BUILD = HERE.parent.parent / ".build" / "release"
+BUILD = pathlib.Path(os.environ.get("PREBUILT") or HERE.parent.parent / ".build" / "release").resolve()
 READY_SECONDS = 60
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 

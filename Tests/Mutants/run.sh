@@ -76,7 +76,7 @@ stage() { # list, options of the build
     modules="$(cut -f 2 "$1" | tr ' ' '\n' | grep -o '^[A-Za-z-]*' | sort -u | tr '\n' ' ')"
     echo "building $modules"
     # shellcheck disable=SC2086
-    (cd "$copy/tree" && APUS_TESTS="$modules" swift build $2 >"$copy/build.log" 2>&1) || {
+    (cd "$copy/tree" && APUS_TESTS="$modules" swift build -debug-info-format none $2 >"$copy/build.log" 2>&1) || {
         grep -m 5 -A 3 'error:' "$copy/build.log"
         exit 1
     }

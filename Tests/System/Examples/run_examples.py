@@ -53,7 +53,6 @@ JOB_NOTICE = re.compile(r"^.*: line \d+: +\d+ Killed .*\n", re.MULTILINE)
 SWIFT_STAND_IN = """#!/bin/sh
 case "$*" in
     "build "*) ;;
-    "run -c release apus "*) shift 4; exec .build/release/apus "$@" ;;
     *) echo "the stand-in for swift does not support: swift $*" >&2; exit 1 ;;
 esac
 """
@@ -177,7 +176,9 @@ class Workspace:
         products = self.clone / ".build/release"
         products.mkdir(parents=True)
         (products / "apus").symlink_to(binary)
-        shutil.copy(REPOSITORY / "Makefile", self.clone)
+        (self.clone / "Tests").mkdir()
+        for makefile in ["Makefile", "Tests/targets.mk"]:
+            shutil.copy(REPOSITORY / makefile, self.clone / makefile)
         write_program(self.clone / "Packaging/install-deps.sh", "#!/bin/sh\n")
         write_program(root / "bin/swift", SWIFT_STAND_IN)
         folders = [root / "bin", *([products] if has_apus_on_path else []), os.environ["PATH"]]

@@ -1,0 +1,280 @@
+# The targets that `make help` does not list. The Makefile includes this file.
+
+.PHONY: deps build-apus build-checker build-tests stage uninstall dist packaging-test \
+	install-test core conformance compatibility end-to-end repair-test backup-scaling console-test \
+	monitoring callback-latency paging fuzz-api embedding differential clients soak sanitize mutants \
+	fuzz fuzz-files data bench-check bench-baselines bench-targets cluster-costs failover elections \
+	digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges simulate-groups \
+	simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak elastic upgrade-test \
+	endurance any-node bad-input crashes power-cuts examples
+
+# These variables tell the scripts where the programs are.
+ifneq ($(PREBUILT),)
+export PREBUILT
+export APUS_BINARY = $(abspath $(PREBUILT))/apus
+export BINARY = $(APUS_BINARY)
+export CHECKER = $(abspath $(PREBUILT))/check-history
+endif
+
+##@ Building and packaging
+
+deps: ## install missing system packages
+	@Packaging/install-deps.sh
+
+build-apus: deps ## build only .build/release/apus
+	$(call build,apus)
+
+build-checker: deps ## build only .build/release/check-history
+	$(call build,check-history)
+
+build-tests: deps ## build all programs and the Swift tests
+	$(BUILD_TESTS)
+
+stage: build ## link the programs without Swift's libraries, and assemble .build/stage
+	Packaging/link.sh .build/release .build/static
+	Packaging/stage.sh .build/static .build/stage
+
+uninstall: ## remove what `make install` installed [PREFIX=/usr/local] [DESTDIR=dir]
+	$(INSTALL_SCRIPT) --uninstall
+
+dist: stage ## build a tarball in .build/dist that runs without Swift
+	Packaging/tarball.sh .build/stage .build/dist
+
+packaging-test: dist deb ## as root: test the package, tarball, image and chart [FILTER=test_name.py]
+	Packaging/install-deps.sh --packaging
+	Tests/System/Packaging/run.sh $(FILTER)
+
+install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker
+	Tests/System/Packaging/install-from-clone.sh
+
+##@ Further tests
+
+core: deps ## run the tests of the modules up to Broker [FILTER=Name]
+	$(BUILD_TESTS)
+	$(RUN_TESTS) --skip '^(Admin|Integrations|ApusKit|apus|Perf)Tests\.' $(if $(FILTER),--filter $(FILTER))
+
+conformance: deps ## run the conformance tests on both pollers, with faults, on disk and on three nodes
+	$(BUILD_TESTS)
+	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(RUN_TESTS) --filter Conformance
+
+compatibility: deps ## check released data directories and the released interface
+	$(call build,apus)
+	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
+
+end-to-end: deps .build-python/installed ## test the binary with Tests/System/EndToEnd [FILTER=test_name.py]
+	$(call build,apus)
+	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \
+		$(if $(FILTER),--pattern '$(FILTER)')
+
+repair-test: ## damage the files of a running node, and check that it is rebuilt
+	VERIFY_RUNNING_NODE=1 $(MAKE) end-to-end FILTER=test_verify.py
+
+backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=50000]
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_backup.py $(MESSAGES)
+
+console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
+	Packaging/install-deps.sh --console
+	$(call build,apus)
+	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/System/EndToEnd /usr/bin/python3 -B -m unittest \
+		discover --verbose --start-directory Tests/System/Console
+
+monitoring: ## check /metrics, the alerts and the dashboard with promtool and Prometheus
+	Packaging/install-deps.sh --monitoring
+	$(call build,apus)
+	python3 -B Tests/System/Monitoring/check_monitoring.py
+
+callback-latency: deps ## compare established clients' latency with a hanging callback and without
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_callback_latency.py
+
+paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_paging.py $(SESSIONS)
+
+.build-python/installed: Tests/System/EndToEnd/requirements.txt
+	Packaging/install-deps.sh --lint
+	python3 -m venv --clear .build-python
+	.build-python/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	touch $@
+
+fuzz-api: deps .build-python/installed ## run schemathesis against the API of three nodes [ARGS="--max-examples 100"]
+	.build-python/bin/pip install --quiet --disable-pip-version-check \
+		--requirement Tests/System/EndToEnd/requirements-fuzz.txt
+	$(call build,apus)
+	.build-python/bin/python -B Tests/System/EndToEnd/fuzz_api.py $(ARGS)
+
+embedding: deps ## build and run the example of Docs/EMBEDDING.md against the last commit
+	Tests/System/Embedding/check_example.py $(ARGS)
+
+differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
+	Packaging/install-deps.sh --mosquitto
+	$(call build,apus)
+	Tests/System/Access/mosquitto_differential.py --apus $(PROGRAMS)/apus $(ARGS)
+
+clients: ## test with third-party MQTT clients
+	Packaging/install-deps.sh --clients
+	$(call build,apus)
+	Tests/Conformance/clients.sh
+
+soak: deps ## check one node with the model of mqload; needs mqload
+	$(call build,apus)
+	Tests/Conformance/soak.sh $(ARGS)
+
+# APUS_CORE keeps the large libraries out of these two builds.
+sanitize: deps ## run the core tests under AddressSanitizer and ThreadSanitizer [FILTER=Name]
+	ASAN_OPTIONS=detect_leaks=0 APUS_CORE=1 $(SWIFT) test --sanitize=address --build-path .build-address \
+		$(if $(FILTER),--filter $(FILTER))
+	APUS_CORE=1 $(SWIFT) test --sanitize=thread --build-path .build-thread $(if $(FILTER),--filter $(FILTER))
+
+mutants: deps ## check that a test catches each mutation in Tests/Mutants/mutants
+	Tests/Mutants/run.sh $(ARGS)
+
+fuzz: deps ## run one fuzz target (TARGET=name) [SEED=n]
+	$(call build,fuzz)
+	$(PROGRAMS)/fuzz $(TARGET) $(SEED)
+
+FILE_READERS = rules mosquitto-acl bans passwords api-keys
+
+fuzz-files: deps ## fuzz the parsers of rule, ban, password and key files [EACH=seconds] [SEED=n]
+	$(call build,fuzz)
+	for target in $(FILE_READERS); do \
+		$(PROGRAMS)/fuzz $$target $(or $(SEED),random) $(or $(EACH),120) || exit 1; \
+	done
+
+data: ## store data directories and golden bytes for the tests of later releases (VERSION=x.y.z)
+	APUS_WRITE_DATA=$(VERSION) $(MAKE) test FILTER="'EarlierDataTests|ReleasedBytesTests'"
+	$(call build,apus)
+	Tests/System/Compatibility/archive.py $(PROGRAMS)/apus
+
+##@ Benchmarks
+
+bench-check: ## fail if an operation costs more than its ceiling in Perf/Baselines/micro.txt
+	@Packaging/install-deps.sh --bench
+	$(call build,apus-bench)
+	$(PROGRAMS)/apus-bench check
+
+bench-baselines: ## write the measured costs as the new ceilings
+	@Packaging/install-deps.sh --bench
+	$(call build,apus-bench)
+	$(PROGRAMS)/apus-bench baselines
+
+bench-targets: ## measure the tables of Docs/PERFORMANCE.md [ARGS="--only burst"]
+	Packaging/install-deps.sh --clients
+	$(call build,apus)
+	$(call build,apus-perf)
+	Perf/targets.py $(ARGS)
+
+cluster-costs: deps ## measure CPU and latency per message on three nodes; needs mqload
+	$(call build,apus)
+	Tests/Checker/costs.py $(ARGS)
+
+failover: deps ## measure the gap in delivery when a node is killed [ARGS="--rounds 50"]
+	$(call build,apus)
+	Tests/Checker/failover.py $(ARGS)
+
+elections: deps ## count needless elections of three nodes for an hour [ARGS="--seconds 600 --cpu 80"]
+	$(call build,apus)
+	Tests/Checker/elections.py $(ARGS)
+
+##@ Simulations
+
+digests: deps ## print the digest of each simulated seed, to check a refactoring [SINGLE=200] [CLUSTER=100]
+	@$(call build,simulate) >&2
+	@Tests/Simulation/digests.sh $(PROGRAMS)/simulate $(or $(SINGLE),200) $(or $(CLUSTER),100)
+
+# With a folder of its own, this build can run beside a release build.
+debug-seeds: deps ## simulate a few seeds in a debug build, which checks for overlapping access
+	$(SWIFT) build -debug-info-format $(DEBUG_INFO) --build-path .build-debug --product simulate
+	.build-debug/debug/simulate 1 3
+	.build-debug/debug/simulate cluster 1 1 3 3000
+
+simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n]
+	$(call build,simulate)
+	$(PROGRAMS)/simulate $(SEED)
+
+simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n] [SEED=first]
+	$(call build,simulate)
+	Tests/Simulation/cluster.sh $(PROGRAMS)/simulate $(or $(SEED),1) $(or $(SEEDS),20)
+
+# `simulate-ranges` on 3 and on 5 nodes. It is not listed, because it does not run the program `simulate`.
+simulate: deps
+	$(call build,simulate-ranges)
+	@run() { $(PROGRAMS)/simulate-ranges $(or $(SEED),1) $(or $(SEEDS),100) $$1; }; \
+	run 3 & three=$$!; run 5; five=$$?; wait $$three && exit $$five
+
+simulate-ranges: deps ## simulate replicated ranges under faults [SEED=n] [COUNT=n] [NODES=n]
+	$(call build,simulate-ranges)
+	$(PROGRAMS)/simulate-ranges $(SEED) $(COUNT) $(NODES)
+
+simulate-groups: deps ## simulate single Raft groups [SEED=n] [COUNT=n] [REPLICAS=n]
+	$(call build,simulate-groups)
+	$(PROGRAMS)/simulate-groups $(SEED) $(COUNT) $(REPLICAS)
+
+simulate-gossip: deps ## simulate membership [SEED=n or measure] [COUNT=n] [NODES=n]
+	$(call build,simulate-gossip)
+	$(PROGRAMS)/simulate-gossip $(SEED) $(COUNT) $(NODES)
+
+simulate-coverage: deps ## report the line coverage of the simulations
+	Tests/Simulation/coverage.sh
+
+##@ Tests of real processes
+
+cluster-test: ## as root: test real clusters under all faults [NODES="3 5"] [SEEDS=1] [ARGS="--rounds 100"]
+	Packaging/install-deps.sh --cluster
+	$(call build,apus)
+	$(call build,check-history)
+	for nodes in $(or $(NODES),3 5); do for seed in $(or $(SEEDS),1); do \
+		Tests/Checker/cluster.py --nodes $$nodes --voters $$nodes --seed $$seed --faults all \
+			--mqload $(ARGS) || exit 1; \
+	done; done
+
+cluster-slice: ## run a short cluster-test; skipped without network namespaces
+	$(call build,apus)
+	$(call build,check-history)
+	@if Packaging/install-deps.sh --cluster; then \
+		Tests/Checker/cluster.py --faults kill,stop,rolling,cut,bridge,loss,delay,clock \
+			--rate 150 --busy --may-skip; \
+	else echo "skipped: the tools for network namespaces cannot be installed"; fi
+
+cluster-soak: deps ## check three nodes with the model of mqload [ARGS="--seeds 10"]
+	$(call build,apus)
+	Tests/Checker/soak.py $(ARGS)
+
+elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="load split join idle"]
+	$(call build,apus)
+	for check in $(or $(CHECKS),load split join idle); do \
+		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
+	done
+
+upgrade-test: deps ## upgrade three nodes to a next version under load, roll back and finalize
+	$(call build,apus)
+	Tests/System/Compatibility/build-next.sh $(SWIFT) build $(RELEASE) --product apus
+	Tests/Checker/upgrade.py $(PROGRAMS)/apus .build-next/.build/release/apus
+
+endurance: deps ## run three nodes for an hour under load, faults and splits [ARGS="--minutes 10"]
+	$(call build,apus)
+	Tests/Checker/endurance.py $(ARGS)
+
+any-node: deps ## check that three nodes behave alike for clients [ARGS="--subscriptions 100000"]
+	$(call build,apus)
+	Tests/Checker/anynode.py $(ARGS)
+
+bad-input: ## as root: test garbage, wrong keys, copied nodes and full disks [ARGS=case]
+	Packaging/install-deps.sh --cluster
+	$(call build,apus)
+	Tests/Checker/badinput.py $(ARGS)
+
+crashes: deps ## check that acknowledged messages survive a kill [ROUNDS=n] [ARGS=--power]
+	$(call build,apus)
+	Tests/PowerCut/stored.py --rounds $(or $(ROUNDS),5) $(ARGS)
+
+power-cuts: deps ## discard the unsynced writes of a node under random clients [ROUNDS=n]
+	$(call build,apus)
+	$(call build,check-history)
+	Tests/PowerCut/run.sh $(ROUNDS)
+
+examples: ## as root: run the shell examples of README.md and the manual; skipped otherwise
+	Packaging/install-deps.sh --examples
+	$(call build,apus)
+	Tests/System/Examples/run_examples.py $(PROGRAMS)/apus
