@@ -166,6 +166,12 @@ struct RuleTests {
             bad: type("Worker", fields: workerFields - 1),
             good: type("Worker", fields: workerFields)),
         RuleSample(
+            rule: TypeRules.methods, path: "Sources/Broker/Worker.swift",
+            bad: worker(methods: workerMethods + 1), good: worker(methods: workerMethods)),
+        RuleSample(
+            rule: TypeRules.methods, path: "Sources/Broker/Core/Worker.swift",
+            bad: worker(methods: workerMethods - 1), good: worker(methods: workerMethods)),
+        RuleSample(
             rule: TypeRules.retiredNames, path: "Sources/Base/A.swift",
             bad: "struct A {\n    enum LogDoor {", good: "struct A {\n    let doorCount = 0",
             line: 2),
@@ -182,6 +188,17 @@ struct RuleTests {
     ]
 
     private static let workerFields = TypeRules.fieldCeilings["Worker"] ?? 0
+
+    private static let workerMethods = TypeRules.methodCeilings["Worker"] ?? 0
+
+    /// A `Worker` with `methods` methods in its declaration and an extension, and with functions
+    /// that are not its methods.
+    private static func worker(methods: Int) -> String {
+        "final class Worker {\n    func first() {\n        func local() {}\n    }\n}\n"
+            + "extension Worker {\n"
+            + (1..<methods).map { "    private func method\($0)() {}\n" }.joined()
+            + "}\nextension Worker.Part {\n    func other() {}\n}\n"
+    }
 
     /// A type with `fields` stored properties, and with members that are not stored properties.
     private static func type(_ name: String, fields: Int) -> String {

@@ -1,6 +1,6 @@
 /// Rules that keep types small and their names standard.
 enum TypeRules {
-    static let all: [Rule] = [fields, retiredNames, extensionFiles]
+    static let all: [Rule] = [fields, methods, retiredNames, extensionFiles]
 
     // MARK: Stored properties
 
@@ -9,7 +9,7 @@ enum TypeRules {
     /// The larger types, each with its exact number of stored properties. A number may only fall.
     static let fieldCeilings = [
         "Worker": 65, "RangeReplica": 38, "RangeHost": 36, "InboxMachine": 32, "WorkerShell": 29,
-        "ConsensusMachine": 29, "StoredState": 28, "LoopState": 28, "SessionColdState": 27,
+        "ConsensusMachine": 29, "StoredState": 28, "LoopState": 28,
         "MembershipMachine": 26, "LinkMachine": 26,
     ]
 
@@ -55,6 +55,40 @@ enum TypeRules {
         }
         let isComputed = line.prefix { $0 != "=" }.contains("{")
         return !isComputed || Tokens.words(line).contains { $0 == "didSet" || $0 == "willSet" }
+    }
+
+    // MARK: Methods
+
+    /// The types that extensions spread over many files, each with its exact number of methods. A
+    /// number may only fall.
+    static let methodCeilings = ["Worker": 676, "InboxMachine": 265, "RangeHost": 206]
+
+    static let methods = Rule(name: "a large type gains no methods") { repository in
+        methodCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in
+            let parts = repository.sources.flatMap { file in
+                file.code.indices.filter { opensType(name, file.code[$0]) }.map { (file, $0) }
+            }
+            let count = parts.reduce(0) { $0 + methodCount(ofTypeAt: $1.1, in: $1.0.code) }
+            guard let (file, index) = parts.first, count != ceiling else { return nil }
+            return file.violation(
+                index + 1, "\(name) has \(count) methods, and its ceiling is \(ceiling)",
+                count > ceiling
+                    ? "move rules into the type that owns their state"
+                    : "lower its entry in TypeRules.methodCeilings")
+        }
+    }
+
+    /// Whether a line declares or extends the type at the top level of its file.
+    private static func opensType(_ name: String, _ line: String) -> Bool {
+        guard line.first != " ", line.last != "}", !line.contains("\(name).") else { return false }
+        let extended = Tokens.words(line).drop { $0 != "extension" }.dropFirst().first
+        return extended == name || NamingRules.declaredType(line)?.name == name
+    }
+
+    private static func methodCount(ofTypeAt start: Int, in code: [String]) -> Int {
+        code[(start + 1)...].prefix { $0 != "}" }.count { line in
+            line.prefix { $0 == " " }.count == 4 && Tokens.words(line).contains("func")
+        }
     }
 
     // MARK: Names

@@ -146,7 +146,7 @@ package final class AdminGateway: Sendable {
         case .address(let wanted): address = wanted
         }
         let ticket = table.nextTicket
-        let bytes = request.letter(ticket: ticket, to: address)
+        let bytes = request.envelope(ticket: ticket, to: address)
         guard bytes.count <= NodeRequestLimits.requestBytesMax else { return .failure(.tooLarge) }
         guard table.byteCount + bytes.count <= NodeRequestLimits.openBytesMax else {
             return .failure(.busy)

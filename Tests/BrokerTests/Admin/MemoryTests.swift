@@ -30,7 +30,7 @@ struct MemoryTests {
             part.bytes <= part.ceiling,
             """
             each of a million idle connections pays for it: put the new field where padding is, or \
-            into RareState if few sessions need it, or raise the ceiling and the table in \
+            into SessionColdState if few sessions need it, or raise the ceiling and the table in \
             Docs/PERFORMANCE.md with it
             """)
     }

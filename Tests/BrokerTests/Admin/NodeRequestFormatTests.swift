@@ -165,8 +165,8 @@ struct NodeRequestFormatTests {
 
     @Test("every request round-trips through its encoding", arguments: requests)
     func request(request: NodeRequest) {
-        let envelope = request.letter(ticket: 42, to: Self.address)
-        let read = envelope.withRawSpan { NodeRequest.decode(letter: $0) }
+        let envelope = request.envelope(ticket: 42, to: Self.address)
+        let read = envelope.withRawSpan { NodeRequest.decode(envelope: $0) }
         #expect(read?.ticket == 42 && read?.address == Self.address)
         #expect(read?.request == request)
     }
@@ -178,14 +178,14 @@ struct NodeRequestFormatTests {
 
     @Test("a request that is truncated or has trailing bytes is not decoded", arguments: requests)
     func splitRequest(request: NodeRequest) {
-        let envelope = request.letter(ticket: 1, to: Self.address)
+        let envelope = request.envelope(ticket: 1, to: Self.address)
         for count in 19..<envelope.count {
             let read = Array(envelope[..<count]).withRawSpan {
-                NodeRequest.decode(letter: $0)?.request
+                NodeRequest.decode(envelope: $0)?.request
             }
             #expect(read == nil, "\(count) of \(envelope.count) bytes")
         }
-        let longer = (envelope + [0]).withRawSpan { NodeRequest.decode(letter: $0)?.request }
+        let longer = (envelope + [0]).withRawSpan { NodeRequest.decode(envelope: $0)?.request }
         #expect(longer == nil)
     }
 
@@ -204,9 +204,9 @@ struct NodeRequestFormatTests {
         var random = SeededRandom(seed: seed.value)
         for request in Self.requests {
             for _ in 0..<50 {
-                var envelope = request.letter(ticket: 1, to: Self.address)
+                var envelope = request.envelope(ticket: 1, to: Self.address)
                 envelope[random.below(envelope.count)] = UInt8(random.below(256))
-                _ = envelope.withRawSpan { NodeRequest.decode(letter: $0)?.ticket }
+                _ = envelope.withRawSpan { NodeRequest.decode(envelope: $0)?.ticket }
             }
         }
         for response in Self.responses {

@@ -574,7 +574,7 @@ struct NodeRequestTests {
         #expect(rig.settle([client]) { client.link == nil })
         #expect(admin.ask(.disconnect(name), worker: 3, at: 0) == .refused(.moved))
         let nowhere = WorkerAddress(node: NodeID(99), worker: WorkerIndex(0))
-        NodeRequest.health.letter(ticket: 1_000, to: nowhere).withUnsafeBytes {
+        NodeRequest.health.envelope(ticket: 1_000, to: nowhere).withUnsafeBytes {
             rig.rigWorkers[0].worker.receiveOutside($0)
         }
         #expect(admin.responses(1_000) == [.refused(.moved)])
@@ -588,7 +588,7 @@ struct NodeRequestTests {
             bytes.withUnsafeBytes { worker.receiveOutside($0) }
         }
         #expect(worker.metrics.damagedFrames == 3)
-        var unknown = NodeRequest.health.letter(ticket: 99, to: worker.address)
+        var unknown = NodeRequest.health.envelope(ticket: 99, to: worker.address)
         unknown[unknown.count - 1] = 200
         unknown.withUnsafeBytes { worker.receiveOutside($0) }
         #expect(admin.responses(99) == [.refused(.malformed)])

@@ -16,7 +16,7 @@ package final class RigAdminClient {
         nextTicket += 1
         let rigWorker = rig.rigWorkers[asked ?? worker]
         rig.beginTurn(asked ?? worker)
-        let envelope = request.letter(ticket: ticket, to: rig.rigWorkers[worker].worker.address)
+        let envelope = request.envelope(ticket: ticket, to: rig.rigWorkers[worker].worker.address)
         envelope.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
         return ticket
     }

@@ -12,15 +12,14 @@ extension Worker {
     // MARK: Packets
 
     func queryPublishPermission(
-        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket, _ session: SessionHandle
     ) -> PublishRefusal? {
         let action = AccessAction.publish(
             topic: String(decoding: topic, as: UTF8.self), qos: packet.qos.rawValue,
             retain: packet.retain)
-        guard let verdict = authorize([action], session, index)?.first else {
+        guard let verdict = authorize([action], session)?.first else {
             metrics.publishesIn &-= 1
-            return .asked
+            return .awaitsAuthorization
         }
         switch settled(verdict, session) {
         case .allowed: return nil
@@ -31,9 +30,7 @@ extension Worker {
 
     /// Authorizes the entries of a SUBSCRIBE or UNSUBSCRIBE. Returns false if the packet must wait
     /// for the verdicts.
-    func queryFilterPermissions(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func queryFilterPermissions(_ task: SubscribeTask, _ session: SessionHandle) -> Bool {
         guard session.pointee.access?.isAsked == true else { return true }
         let open = task.entries.indices.filter { !task.entries[$0].code.isFailure }
         guard !open.isEmpty else { return true }
@@ -42,10 +39,10 @@ extension Worker {
             let bytes = SharedName(entry.filter)?.filter ?? entry.filter
             let filter = String(decoding: bytes, as: UTF8.self)
             return task.isSubscribe
-                ? .subscribe(filter: filter, qos: entry.code.rawValue & 3)
+                ? .subscribe(filter: filter, qos: entry.grantedQoS.rawValue)
                 : .unsubscribe(filter: filter)
         }
-        guard let verdicts = authorize(actions, session, index) else { return false }
+        guard let verdicts = authorize(actions, session) else { return false }
         for (position, verdict) in zip(open, verdicts) {
             switch settled(verdict, session) {
             case .allowed(let needsDeliveryCheck):
@@ -63,7 +60,7 @@ extension Worker {
     /// either arrived while the packet waited or were returned immediately. Returns nil if the
     /// packet must wait.
     private func authorize(
-        _ actions: [AccessAction], _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ actions: [AccessAction], _ session: SessionHandle
     ) -> [AccessVerdict]? {
         if let authorization = session.pointee.cold?.authorization, authorization.waiting == 0 {
             session.pointee.cold?.authorization = nil
@@ -74,7 +71,7 @@ extension Worker {
                 return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
             }
         }
-        let authorization = ask(actions, .packet, session, index)
+        let authorization = queryAuthorizer(actions, .packet, session)
         if authorization.waiting == 0 {
             return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
         }
@@ -86,24 +83,23 @@ extension Worker {
     // MARK: Connections
 
     /// Asks the authorizer whether the client may connect. Calls `admitted` if it may.
-    func queryConnectPermission(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func queryConnectPermission(_ session: SessionHandle) {
         var actions = [AccessAction.connect]
         // A callback cannot be asked when the will is due, because that check cannot wait.
         if session.pointee.access?.permissions != nil,
-            let will = session.pointee.cold?.connect?.will, permitsWill(will, session)
+            let will = session.pointee.cold?.handshake.packet?.will, permitsWill(will, session)
         {
             let topic = String(decoding: will.topic, as: UTF8.self)
             actions.append(.publish(topic: topic, qos: will.qos.rawValue, retain: will.retain))
         }
-        let authorization = ask(actions, .connect, session, index)
+        let authorization = queryAuthorizer(actions, .connect, session)
         if authorization.waiting == 0 {
-            connectAuthorizationCompleted(authorization, session, index)
+            connectAuthorizationCompleted(authorization, session)
         }
     }
 
     private func connectAuthorizationCompleted(
-        _ authorization: PendingAuthorization, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ authorization: PendingAuthorization, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .authenticating else { return }
         let verdicts = authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
@@ -112,7 +108,7 @@ extension Worker {
         if !loadPermissions(identity(session), session) {
             verdict = .denied(reason: "the rules have changed")
         }
-        if case .allowed = verdict, let will = session.pointee.cold?.connect?.will,
+        if case .allowed = verdict, let will = session.pointee.cold?.handshake.packet?.will,
             session.pointee.access?.permissions != nil
         {
             // Without a second verdict, the rules denied the will when the callback was asked.
@@ -121,34 +117,32 @@ extension Worker {
             case .allowed: break
             case .denied:
                 refuseWill(will, session)
-                session.pointee.cold?.connect?.will = nil
+                session.pointee.cold?.handshake.removeWill()
             case .failed: verdict = willVerdict
             }
         }
         switch verdict {
-        case .allowed: admitted(session, index)
+        case .allowed: admitted(session)
         case .denied:
-            refuseConnect(session, index, .notAuthorized, .channel(.notAuthorizedClient))
+            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
         case .failed(let reason):
-            refuseConnect(
-                session, index, .serverUnavailable, .channel(.authError(reason: reason)))
+            refuseConnect(session, .serverUnavailable, .channel(.authError(reason: reason)))
         }
     }
 
     /// Asks the authorizer whether the client may stay connected after the rules have changed.
-    func askAgain(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func queryConnectAgain(_ session: SessionHandle) {
         guard session.pointee.phase == .live else { return }
-        let authorization = ask([.connect], .standing, session, index)
-        if authorization.waiting == 0 { reauthorizationCompleted(authorization, session, index) }
+        let authorization = queryAuthorizer([.connect], .standing, session)
+        if authorization.waiting == 0 { reauthorizationCompleted(authorization, session) }
     }
 
     /// A failed query changes nothing, because the client's next action is authorized anyway.
     private func reauthorizationCompleted(
-        _ authorization: PendingAuthorization, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ authorization: PendingAuthorization, _ session: SessionHandle
     ) {
         guard case .denied? = authorization.verdicts.first.flatMap({ $0 }) else { return }
-        disconnectUnauthorized(session, index)
+        disconnectUnauthorized(session)
     }
 
     // MARK: Checks that cannot wait
@@ -156,8 +150,7 @@ extension Worker {
     /// A delivery cannot wait for an asynchronous response. Without an immediate verdict, the check
     /// counts as failed.
     func authorizeDeliveryNow(
-        _ topic: String, _ qos: QoS, _ access: AccessState,
-        _ session: UnsafeMutablePointer<Session>
+        _ topic: String, _ qos: QoS, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
         let action = AccessAction.receive(topic: topic, qos: qos.rawValue)
         if case .denied? = access.deliveryRules?.judge(action, of: access.identity) { return false }
@@ -165,7 +158,7 @@ extension Worker {
     }
 
     func authorizeWillNow(
-        _ will: WillMessage, _ access: AccessState, _ session: UnsafeMutablePointer<Session>
+        _ will: WillMessage, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
         let topic = String(decoding: will.topic, as: UTF8.self)
         return isAllowedNow(
@@ -173,7 +166,7 @@ extension Worker {
     }
 
     private func isAllowedNow(
-        _ action: AccessAction, _ access: AccessState, _ session: UnsafeMutablePointer<Session>
+        _ action: AccessAction, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
         // No authorization has the number 0, so a late response to this token is ignored.
         let verdict =
@@ -185,11 +178,10 @@ extension Worker {
 
     // MARK: Queries and responses
 
-    private func ask(
-        _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    private func queryAuthorizer(
+        _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose, _ session: SessionHandle
     ) -> PendingAuthorization {
-        let authorization = PendingAuthorization(ref(session, index), purpose, actions)
+        let authorization = PendingAuthorization(session.ref, purpose, actions)
         let identity = identity(session)
         authorizations.begin(authorization, &timers, now: now) { action, token in
             port.authorize(action, of: identity, token: token)
@@ -211,10 +203,10 @@ extension Worker {
     }
 
     private func authorizationFinished(_ authorization: PendingAuthorization) {
-        withSession(authorization.session) { session, index in
+        withSession(authorization.session) { session in
             switch authorization.purpose {
-            case .connect: connectAuthorizationCompleted(authorization, session, index)
-            case .standing: reauthorizationCompleted(authorization, session, index)
+            case .connect: connectAuthorizationCompleted(authorization, session)
+            case .standing: reauthorizationCompleted(authorization, session)
             case .packet:
                 // If compiled rules have replaced per-action authorization, the packet will not use
                 // these verdicts.
@@ -228,9 +220,7 @@ extension Worker {
 
     /// Applies the tenant's error policy to a verdict: `bypassPermissionCheckError` turns a failure
     /// into permission.
-    private func settled(
-        _ verdict: AccessVerdict, _ session: UnsafeMutablePointer<Session>
-    ) -> AccessVerdict {
+    private func settled(_ verdict: AccessVerdict, _ session: SessionHandle) -> AccessVerdict {
         guard case .failed(let reason) = verdict else { return verdict }
         report(.accessControlError, session) { .access(.accessControlError(cause: reason)) }
         let isConsent =

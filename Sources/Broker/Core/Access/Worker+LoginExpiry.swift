@@ -4,22 +4,22 @@ import Policy
 /// Disconnects a client when the token or the callback's grant with which it logged in expires.
 extension Worker {
     /// Called when a session becomes live.
-    func armLoginExpiry(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func armLoginExpiry(_ session: SessionHandle) {
         guard let expiry = session.pointee.access?.identity.login?.grant?.expiry else { return }
         let remaining = expiry > wallTime ? expiry.milliseconds - wallTime.milliseconds : 0
-        let token = connectionToken(session, index)
+        let token = session.token
         authorizations.expiries.schedule(
-            index, token: token, inMilliseconds: remaining, &timers, now: now)
+            session.index, token: token, inMilliseconds: remaining, &timers, now: now)
     }
 
     /// D07. The client keeps its permissions, so its will is published.
-    func loginExpiryTimerFired(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func loginExpiryTimerFired(_ session: SessionHandle) {
         guard session.pointee.phase == .live,
             let expiry = session.pointee.access?.identity.login?.grant?.expiry
         else { return }
-        guard expiry <= wallTime else { return armLoginExpiry(session, index) }
+        guard expiry <= wallTime else { return armLoginExpiry(session) }
         disconnect(
-            session, index, .notAuthorized, .disconnect(.kicked(kicker: "login expiry")),
+            session, .notAuthorized, .disconnect(.kicked(kicker: "login expiry")),
             because: EventCause("the login has expired; connect again with new credentials"))
     }
 }

@@ -14,86 +14,37 @@ extension Worker {
 
     /// Fetches a client's permissions. Returns false if the client may not connect. Returns true if
     /// the authorizer is queried for each action.
-    func loadPermissions(
-        _ identity: ClientIdentity, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func loadPermissions(_ identity: ClientIdentity, _ session: SessionHandle) -> Bool {
+        let tenant = tenants.nameBytes(of: session.pointee.tenant)
+        func state(_ permissions: CompiledPermissions?, isAsked: Bool) -> AccessState {
+            AccessState(permissions, isAsked: isAsked, identity, session, tenant: tenant)
+        }
         switch port.permissions(for: identity) {
         case .everything:
             // Keep the identity only if it cannot be reconstructed from the session alone.
-            session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
+            session.pointee.access = identity.isPlain ? nil : state(nil, isAsked: false)
             return true
         case .compiled(let permissions) where permissions.defersToAuthoriser:
-            session.pointee.access = askingState(permissions, identity, session)
+            let access = state(nil, isAsked: true)
+            access.deliveryRules = permissions.allowsEveryReceive ? nil : permissions
+            session.pointee.access = access
             return permissions.allowsConnect
         case .compiled(let permissions):
-            session.pointee.access = state(
-                permissions, permissions.needsCallback, identity, session)
+            session.pointee.access = state(permissions, isAsked: permissions.needsCallback)
             return permissions.allowsConnect
         case .ask:
-            session.pointee.access = askingState(nil, identity, session)
+            session.pointee.access = state(nil, isAsked: true)
             return true
         }
-    }
-
-    private func askingState(
-        _ rules: CompiledPermissions?, _ identity: ClientIdentity,
-        _ session: UnsafeMutablePointer<Session>
-    ) -> AccessState {
-        let access = state(nil, true, identity, session)
-        access.deliveryRules = rules?.allowsEveryReceive == false ? rules : nil
-        return access
-    }
-
-    private func state(
-        _ permissions: CompiledPermissions?, _ isAsked: Bool, _ identity: ClientIdentity,
-        _ session: UnsafeMutablePointer<Session>
-    ) -> AccessState {
-        let format = permissions?.format ?? .apus
-        // Without rules, the user name is never substituted into a filter.
-        let user = permissions == nil ? [] : Array(format.userName(of: identity).utf8)
-        let safe = user.withUnsafeBytes { user in
-            tenants.name(of: session.pointee.tenant).withUnsafeBytes { tenant in
-                AccessIdentity.safeMask(
-                    client: session.pointee.names.clientID, user: user, tenant: tenant,
-                    format: format)
-            }
-        }
-        let access = AccessState(
-            permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
-        // The subscriptions for which the authorizer has asked to see deliveries still exist.
-        access.asksDeliveries = session.pointee.access?.asksDeliveries ?? false
-        return access
     }
 
     /// The client's identity for an authorizer. Reconstructed from the session if it was not kept.
-    func identity(_ session: UnsafeMutablePointer<Session>) -> ClientIdentity {
+    func identity(_ session: SessionHandle) -> ClientIdentity {
         if let access = session.pointee.access { return access.identity }
         let principal = Principal(
             tenant: tenants[session.pointee.tenant].pointee.name,
             user: String(decoding: session.pointee.principal, as: UTF8.self))
-        return identity(principal, session)
-    }
-
-    func identity(
-        _ principal: Principal, _ session: UnsafeMutablePointer<Session>
-    ) -> ClientIdentity {
-        ClientIdentity(
-            principal, clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
-            address: session.pointee.peerAddress)
-    }
-
-    private func withIdentity<R>(
-        _ access: AccessState, _ session: UnsafeMutablePointer<Session>,
-        _ body: (borrowing AccessIdentity) -> R
-    ) -> R {
-        access.user.withUnsafeBytes { user in
-            tenants.name(of: session.pointee.tenant).withUnsafeBytes { tenant in
-                body(
-                    AccessIdentity(
-                        client: session.pointee.names.clientID, user: user, tenant: tenant,
-                        safe: access.safe))
-            }
-        }
+        return ClientIdentity(principal, session)
     }
 
     // MARK: Checks
@@ -101,47 +52,48 @@ extension Worker {
     /// Returns nil if the client may publish this packet.
     @inline(__always)
     func accessRefusal(
-        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket, _ session: SessionHandle
     ) -> PublishRefusal? {
         if session.pointee.access == nil, !authorizations.isReauthorizing { return nil }
-        return authorizePublish(topic, packet, session, index)
+        return authorizePublish(topic, packet, session)
     }
 
     private func authorizePublish(
-        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket, _ session: SessionHandle
     ) -> PublishRefusal? {
-        guard isUpToDate(session, index) else { return .notAuthorized }
+        guard isUpToDate(session) else { return .notAuthorized }
         guard let access = session.pointee.access else { return nil }
         let name = UnsafeRawBufferPointer(rebasing: topic[2...])
         if let permissions = access.permissions, !permissions.allowsEveryPublish {
-            let isAllowed = withIdentity(access, session) {
+            let isAllowed = access.withIdentity(
+                of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+            ) {
                 permissions.allowsPublish(
                     RawSpan(_unsafeBytes: name), qos: packet.qos.rawValue, retain: packet.retain,
                     $0)
             }
             guard isAllowed else { return .notAuthorized }
         }
-        return access.isAsked ? queryPublishPermission(name, packet, session, index) : nil
+        return access.isAsked ? queryPublishPermission(name, packet, session) : nil
     }
 
     /// Whether a denied PUBLISH is dropped without closing the connection, as mosquitto does.
-    func dropsDeniedPublish(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func dropsDeniedPublish(_ session: SessionHandle) -> Bool {
         session.pointee.access?.permissions?.format == .mosquitto
     }
 
     /// Whether the rules allow the client to subscribe. Returns true if the authorizer is queried
     /// for each action.
     func permitsSubscribe(
-        _ filter: RawSpan, _ qos: QoS, isShared: Bool = false,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ filter: RawSpan, _ qos: QoS, isShared: Bool = false, _ session: SessionHandle
     ) -> Bool {
-        guard isUpToDate(session, index) else { return false }
+        guard isUpToDate(session) else { return false }
         guard let access = session.pointee.access, let permissions = access.permissions else {
             return true
         }
-        return withIdentity(access, session) {
+        return access.withIdentity(
+            of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+        ) {
             switch permissions.authorizeSubscribe(filter, qos: qos.rawValue, isShared: isShared, $0)
             {
             case .allowed(let needsDeliveryCheck):
@@ -156,22 +108,20 @@ extension Worker {
     /// subscribed topics, or while sessions are being re-authorized.
     @inline(__always)
     func permitsDelivery(
-        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ message: borrowing Message, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
         if !session.pointee.flags.contains(.checksDelivery), !authorizations.isReauthorizing {
             return true
         }
-        if authorizeDelivery(message, qos, session, index) { return true }
+        if authorizeDelivery(message, qos, session) { return true }
         drop(.noSubPermission, message, session)
         return false
     }
 
     private func authorizeDelivery(
-        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ message: borrowing Message, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
-        guard isUpToDate(session, index) else { return false }
+        guard isUpToDate(session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
         else { return true }
@@ -179,21 +129,22 @@ extension Worker {
             return !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
         }
         let topic = RawSpan(_unsafeBytes: message.topicName)
-        return withIdentity(access, session) {
+        return access.withIdentity(
+            of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+        ) {
             permissions.allowsReceive(topic, qos: qos.rawValue, $0)
         }
     }
 
     /// Whether the client's will may be published. Checked at CONNECT and when it is due.
-    func permitsWill(
-        _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func permitsWill(_ will: WillMessage, _ session: SessionHandle) -> Bool {
         guard let access = session.pointee.access else { return true }
         guard let permissions = access.permissions else {
             return !access.isAsked || authorizeWillNow(will, access, session)
         }
         return will.topic.withRawSpan { topic in
-            withIdentity(access, session) {
+            access.withIdentity(of: session, tenant: tenants.nameBytes(of: session.pointee.tenant))
+            {
                 permissions.allowsPublish(topic, qos: will.qos.rawValue, retain: will.retain, $0)
             }
         }
@@ -201,12 +152,13 @@ extension Worker {
 
     /// Drops the will of a connecting client if the rules deny it. A will that reaches the inbox is
     /// published without another check if this node dies.
-    func dropDeniedWill(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.access?.permissions != nil, let will = session.pointee.cold?.will,
+    func dropDeniedWill(_ session: SessionHandle) {
+        guard session.pointee.access?.permissions != nil,
+            let will = session.pointee.cold?.will.message,
             !permitsWill(will, session)
         else { return }
         refuseWill(will, session)
-        session.pointee.cold?.will = nil
+        session.pointee.cold?.will.discard()
     }
 
     // MARK: Rule changes
@@ -223,36 +175,36 @@ extension Worker {
         guard authorizations.isReauthorizing else { return false }
         var budget = WorkerLimits.reauthorizedPerTurn
         while budget > 0, let index = authorizations.nextSession(in: sessions) {
-            let session = sessions[pointer: index]
+            let session = sessions[index]
             budget -= 1 + min(session.pointee.filters.count, WorkerLimits.reauthorizedFiltersMax)
-            reauthorize(session, index)
+            reauthorize(session)
         }
         authorizations.pauseScan(cellCount: sessions.cellCount)
         return authorizations.isReauthorizing
     }
 
-    private func reauthorize(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func reauthorize(_ session: SessionHandle) {
         switch session.pointee.phase {
         case .awaitsConnect, .authenticating, .closing: return
         case .claiming, .attaching, .live: break
         }
-        guard refetch(session, index) else {
-            disconnectUnauthorized(session, index)
+        guard refetch(session) else {
+            disconnectUnauthorized(session)
             return
         }
         // A callback is not asked again, because every ban would send it one request per client.
         if let access = session.pointee.access, access.isAsked, access.permissions == nil {
-            askAgain(session, index)
+            queryConnectAgain(session)
         }
         // Send messages that were held back while earlier rules did not allow the client to be
         // connected.
-        if session.pointee.phase == .live { sendQueued(session, index) }
+        if session.pointee.phase == .live { sendQueued(session) }
     }
 
     /// D07: disconnects a client that is no longer authorized to be connected.
-    func disconnectUnauthorized(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func disconnectUnauthorized(_ session: SessionHandle) {
         disconnect(
-            session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
+            session, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
             because: session.pointee.access?.permissions?.disconnectCause)
     }
 
@@ -260,26 +212,22 @@ extension Worker {
     /// reached it yet. Such a client is sent nothing more. A message that another client or its
     /// next connection could receive instead must not count as delivered.
     @inline(__always)
-    func isAccessRevoked(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
-        authorizations.isReauthorizing && !isUpToDate(session, index)
+    func isAccessRevoked(_ session: SessionHandle) -> Bool {
+        authorizations.isReauthorizing && !isUpToDate(session)
     }
 
     /// Applies the current rules to the session if the sweep has not reached it yet. Returns false
     /// if they do not allow it to be connected; the sweep will then disconnect it.
-    private func isUpToDate(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
-        guard authorizations.isStale(index) else { return true }
-        guard refetch(session, index) else { return false }
-        authorizations.markRefreshed(index)
+    private func isUpToDate(_ session: SessionHandle) -> Bool {
+        guard authorizations.isStale(session.index) else { return true }
+        guard refetch(session) else { return false }
+        authorizations.markRefreshed(session.index)
         return true
     }
 
     /// Loads the current rules for the session. Returns false if they do not allow the client to
     /// connect.
-    private func refetch(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    private func refetch(_ session: SessionHandle) -> Bool {
         let before = session.pointee.access
         guard loadPermissions(identity(session), session) else { return false }
         let access = session.pointee.access
@@ -291,14 +239,8 @@ extension Worker {
         if access?.permissions?.format != .mosquitto {
             session.pointee.flags.remove(.checksDelivery)
         }
-        if let access, let permissions = access.permissions,
-            mustCheckDeliveries(permissions, access, session, index)
-        {
-            session.pointee.flags.insert(.checksDelivery)
-        }
-        if let access, access.permissions == nil,
-            access.asksDeliveries || access.deliveryRules != nil
-        {
+        let tenant = tenants.nameBytes(of: session.pointee.tenant)
+        if access?.mustCheckDeliveries(to: session, tenant: tenant, filters) == true {
             session.pointee.flags.insert(.checksDelivery)
         }
         return true
@@ -306,47 +248,11 @@ extension Worker {
 
     /// Enables delivery checks for a resumed persistent session. Its subscriptions were made by
     /// earlier connections and authorized under the rules of that time.
-    func checkResumedDeliveries(_ session: UnsafeMutablePointer<Session>) {
+    func checkResumedDeliveries(_ session: SessionHandle) {
         guard let access = session.pointee.access,
             let permissions = access.permissions ?? access.deliveryRules,
             !permissions.allowsEveryReceive
         else { return }
         session.pointee.flags.insert(.checksDelivery)
-    }
-
-    /// Returns false only if the rules allow every topic that the session's subscriptions can
-    /// match.
-    private func mustCheckDeliveries(
-        _ permissions: CompiledPermissions, _ access: AccessState,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
-        if permissions.allowsEveryReceive { return false }
-        // Only its inbox knows the subscriptions of a persistent session.
-        let count = session.pointee.filters.count
-        if session.pointee.windows.isStored || count > WorkerLimits.reauthorizedFiltersMax {
-            return true
-        }
-        return !session.pointee.filters.array.allSatisfy {
-            isWhollyPermitted($0, permissions, access, session, index)
-        }
-    }
-
-    private func isWhollyPermitted(
-        _ slot: UInt32, _ permissions: CompiledPermissions, _ access: AccessState,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
-        guard let whole = filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
-            let subscriber = filters.subscriber(session: index, slot: slot)
-        else { return false }
-        let filter = SharedName(whole)?.filter ?? whole
-        let granted = SubscriptionOptions(rawValue: subscriber.options).maximumQoS
-        return filter.withRawSpan { filter in
-            (0...granted.rawValue).allSatisfy { qos in
-                withIdentity(access, session) {
-                    permissions.authorizeSubscribe(filter, qos: qos, $0)
-                        == .allowed(needsDeliveryCheck: false)
-                }
-            }
-        }
     }
 }

@@ -12,16 +12,16 @@ extension AdminHandler {
         var bytes = 0
         let listsStored = list.search.network != nil
         let hasCandidates = listsStored || worker.metrics.sessionsLive > worker.metrics.storedLive
-        let cursor = scan(list, hasCandidates: hasCandidates) { session, index, cost in
+        let cursor = scan(list, hasCandidates: hasCandidates) { session, cost in
             let isStored = session.pointee.windows.isStored
             guard listsStored || !isStored else { return true }
             var selected: [AdminSubscription] = []
             if let selector = list.search.selector, !isStored {
                 cost += session.pointee.filters.count
-                selected = subscriptions(session, index, selector)
+                selected = subscriptions(session, selector)
                 if selected.isEmpty { return true }
             }
-            var found = summary(session, index)
+            var found = summary(session)
             if list.search.listsSubscriptions { found.subscriptions = selected }
             page.sessions.append(found)
             bytes += found.clientID.count + found.user.count
@@ -37,25 +37,23 @@ extension AdminHandler {
         // Ignoring a condition would close more connections than the caller has asked for.
         guard list.search.selector == nil else { return respond(ticket, .refused(.malformed)) }
         var count = 0
-        let cursor = scan(list, hasCandidates: true) { session, index, _ in
-            disconnect(session, index, redirect)
+        let cursor = scan(list, hasCandidates: true) { session, _ in
+            disconnect(session, redirect)
             count += 1
             return count < NodeRequestLimits.disconnectsMax
         }
         respond(ticket, cursor.map { .data(.removed(count, cursor: $0)) } ?? .refused(.malformed))
     }
 
-    func disconnect(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ redirect: AdminRedirect?
-    ) {
+    func disconnect(_ session: SessionHandle, _ redirect: AdminRedirect?) {
         guard let redirect else {
             return worker.disconnect(
-                session, index, .administrativeAction, .disconnect(.kicked(kicker: "administrator"))
+                session, .administrativeAction, .disconnect(.kicked(kicker: "administrator"))
             )
         }
         let reference = redirect.reference
         worker.disconnect(
-            session, index, redirect.isPermanent ? .serverMoved : .useAnotherServer,
+            session, redirect.isPermanent ? .serverMoved : .useAnotherServer,
             .disconnect(
                 .serverRedirected(isPermanent: redirect.isPermanent, serverReference: reference)),
             serverReference: reference.isEmpty ? nil : Array(reference.utf8))
@@ -65,8 +63,7 @@ extension AdminHandler {
     /// cost reaches `NodeRequestLimits.scanMax`. Returns the next cursor, or nil if the list's
     /// cursor is invalid.
     private func scan(
-        _ list: AdminList, hasCandidates: Bool,
-        _ visit: (UnsafeMutablePointer<Session>, Int32, _ cost: inout Int) -> Bool
+        _ list: AdminList, hasCandidates: Bool, _ visit: (SessionHandle, _ cost: inout Int) -> Bool
     ) -> [UInt8]? {
         let own = worker.address
         guard let cursor = AdminWorkerCursor(list.cursor),
@@ -82,7 +79,7 @@ extension AdminHandler {
                 if let session = worker.sessions.session(at: index), session.pointee.phase == .live,
                     session.pointee.tenant == tenant, list.admits(session)
                 {
-                    goesOn = visit(session, Int32(index), &cost)
+                    goesOn = visit(session, &cost)
                 }
                 index += 1
                 cost += 1
@@ -94,13 +91,13 @@ extension AdminHandler {
     }
 
     private func subscriptions(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ selector: SubscriptionSelector
+        _ session: SessionHandle, _ selector: SubscriptionSelector
     ) -> [AdminSubscription] {
         var selected: [AdminSubscription] = []
         for slot in session.pointee.filters.array where selected.count < NodeRequestLimits.pageMax {
             guard let filter = worker.filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
                 selector.selects(filter),
-                let subscriber = worker.filters.subscriber(session: index, slot: slot)
+                let subscriber = worker.filters.subscriber(session: session.index, slot: slot)
             else { continue }
             selected.append(
                 AdminSubscription(
@@ -110,15 +107,14 @@ extension AdminHandler {
         return selected
     }
 
-    private func summary(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> AdminSession {
+    private func summary(_ session: SessionHandle) -> AdminSession {
         var summary = AdminSession(clientID: session.pointee.clientID)
         summary.user = session.pointee.principal
         summary.isOnline = true
         summary.isStored = session.pointee.windows.isStored
-        summary.owner = AdminSession.Owner(
-            address: worker.address, token: worker.connectionToken(session, index))
+        summary.owner = AdminSession.Owner(address: worker.address, token: session.token)
         summary.node = worker.address.node
-        summary.hasWill = session.pointee.cold?.will != nil
+        summary.hasWill = session.pointee.cold?.will.message != nil
         summary.subscriptionCount = UInt32(session.pointee.filters.count)
         summary.queuedMessages = UInt32(session.pointee.windows.queue.count)
         summary.queuedBytes = UInt64(session.pointee.windows.queue.byteCount)

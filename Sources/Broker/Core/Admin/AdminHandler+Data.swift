@@ -26,8 +26,8 @@ extension AdminHandler {
         case .connectionQueue(let list, let token): peekConnection(list, token: token, ticket)
         case .disconnectMatching(let list, let redirect): disconnect(list, redirect, ticket)
         case .disconnect(let name, let redirect):
-            withConnection(name, ticket) { session, index in
-                disconnect(session, index, redirect)
+            withConnection(name, ticket) { session in
+                disconnect(session, redirect)
                 respond(ticket, .data(.removed(1, cursor: [])))
             }
         case .expireSessions(let list, let seconds): expireSessions(list, seconds, ticket)
@@ -52,9 +52,9 @@ extension AdminHandler {
         }
     }
 
-    func ask(_ query: InboxQuery, at key: [UInt8], _ step: DataStep, _ ticket: UInt64) {
+    func sendQuery(_ query: InboxQuery, at key: [UInt8], _ step: DataStep, _ ticket: UInt64) {
         let task = AdminTask(ticket: ticket, step: .data(step))
-        if !worker.ask(.inbox, key, .admin(task), query.encoded) {
+        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(ticket, .refused(.busy))
         }
     }

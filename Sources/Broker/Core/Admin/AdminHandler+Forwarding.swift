@@ -9,17 +9,17 @@ import KV
 /// ```
 /// If the other node's process stops, its pending requests fail with `moved`.
 extension AdminHandler {
-    func passOn(_ bytes: UnsafeRawBufferPointer, _ letter: NodeRequest.Envelope) {
-        let node = letter.address.node
+    func passOn(_ bytes: UnsafeRawBufferPointer, _ envelope: NodeRequest.Envelope) {
+        let node = envelope.address.node
         guard node != worker.address.node, worker.host.nodeRegistry[node]?.isOver == false,
             !worker.cluster.isLost(node)
         else {
-            return respond(letter.ticket, .refused(.moved))
+            return respond(envelope.ticket, .refused(.moved))
         }
-        guard forwarded.add(letter.ticket, to: node, now: worker.now) else {
-            return respond(letter.ticket, .refused(.busy))
+        guard forwarded.add(envelope.ticket, to: node, now: worker.now) else {
+            return respond(envelope.ticket, .refused(.busy))
         }
-        worker.sendBuffer.send(.adminRequest, to: letter.address) { $0.append(bytes) }
+        worker.sendBuffer.send(.adminRequest, to: envelope.address) { $0.append(bytes) }
     }
 
     /// Fails the requests that were forwarded to a node whose process has stopped.
@@ -30,13 +30,13 @@ extension AdminHandler {
     }
 
     func receiveRequest(_ body: RawSpan, from sender: WorkerAddress) {
-        guard let letter = NodeRequest.decode(letter: body) else {
+        guard let envelope = NodeRequest.decode(envelope: body) else {
             worker.metrics.damagedFrames &+= 1
             return
         }
         worker.metrics.adminRequests &+= 1
-        let requester = RemoteRequestTable.Requester(address: sender, ticket: letter.ticket)
-        guard let request = letter.request, letter.address == worker.address else {
+        let requester = RemoteRequestTable.Requester(address: sender, ticket: envelope.ticket)
+        guard let request = envelope.request, envelope.address == worker.address else {
             return sendResponse(.refused(.malformed), to: requester)
         }
         guard let ticket = remoteRequests.add(requester) else {

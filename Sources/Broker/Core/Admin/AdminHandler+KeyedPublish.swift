@@ -36,7 +36,7 @@ extension AdminHandler {
 
     func queryPublishState(_ tenant: TenantName, key: [UInt8], _ ticket: UInt64) {
         let outbox = Self.outbox(tenant, key)
-        ask(
+        sendQuery(
             .keyedPublish(outbox, key: key), at: InboxKeys.routingKey(outbox), .publishState, ticket
         )
     }

@@ -11,7 +11,7 @@ extension AdminHandler {
         }
         let query = ListQuery(
             tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.limit))
-        ask(.groups(query), at: cursor.position, .groups, ticket)
+        sendQuery(.groups(query), at: cursor.position, .groups, ticket)
     }
 
     func groupsListed(_ ticket: UInt64, _ result: RawSpan) {
@@ -34,7 +34,7 @@ extension AdminHandler {
         guard let name, name.clientID.count <= UInt16.max, list.pattern.first != 0 else {
             return respond(ticket, .refused(.notFound))
         }
-        ask(
+        sendQuery(
             .peek(name, from: first, limit: UInt32(list.limit)), at: InboxKeys.routingKey(name),
             .queue, ticket)
     }
@@ -55,7 +55,7 @@ extension AdminHandler {
             return respond(ticket, .refused(.malformed))
         }
         let name = AdminSessionName(tenant: list.tenant, clientID: list.pattern)
-        withConnection(AdminConnectionName(session: name, token: token), ticket) { session, _ in
+        withConnection(AdminConnectionName(session: name, token: token), ticket) { session in
             let count = session.pointee.windows.queue.count
             var (position, bytes) = (Int(clamping: first), 0)
             var messages: [AdminQueuedMessage] = []

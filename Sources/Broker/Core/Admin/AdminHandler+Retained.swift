@@ -26,7 +26,7 @@ extension AdminHandler {
             tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
             messagesMax: UInt32(min(list.limit, NodeRequestLimits.pageMax)), into: &query)
         let task = AdminTask(ticket: ticket, step: step(position, isWildcard))
-        if !worker.ask(.retain, position.key, .admin(task), query.array) {
+        if !worker.sendQuery(.retain, position.key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -73,7 +73,7 @@ extension AdminHandler {
             tenant: tenant.bytes, filter: topic, messagesMax: 1, into: &query)
         let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
         let task = AdminTask(ticket: ticket, step: .retainedShow)
-        if !worker.ask(.retain, key, .admin(task), query.array) {
+        if !worker.sendQuery(.retain, key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
         }
     }

@@ -22,7 +22,7 @@ extension AdminHandler {
         let name = SessionName(tenant: page.tenant, clientID: list.pattern)
         let key = list.search.isExactID ? InboxKeys.routingKey(name) : cursor.position
         let task = AdminTask(ticket: ticket, step: .storedSessions)
-        if !worker.ask(.inbox, key, .admin(task), query.encoded) {
+        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -82,18 +82,17 @@ extension AdminHandler {
     /// Calls `body` with the session if the named connection still exists. Otherwise fails the
     /// request with `moved`.
     func withConnection(
-        _ name: AdminConnectionName, _ ticket: UInt64,
-        _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
+        _ name: AdminConnectionName, _ ticket: UInt64, _ body: (SessionHandle) -> Void
     ) {
-        let ref = worker.sessionRef(ofToken: name.token)
+        let ref = SessionRef(token: name.token)
         guard let session = worker.find(ref), session.pointee.phase == .live,
             session.pointee.clientID == name.session.clientID,
             worker.tenants.name(of: session.pointee.tenant) == name.session.tenant.bytes
         else { return respond(ticket, .refused(.moved)) }
-        body(session, ref.index)
+        body(session)
     }
 
-    func describe(_ session: UnsafeMutablePointer<Session>) -> AdminConnection {
+    func describe(_ session: SessionHandle) -> AdminConnection {
         let outside = worker.port.describe(
             session.pointee.connection, listener: session.pointee.listener)
         var connection = AdminConnection()
@@ -110,14 +109,12 @@ extension AdminHandler {
         return connection
     }
 
-    func subscriptionPage(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, skip: Int
-    ) -> AdminResponse {
+    func subscriptionPage(_ session: SessionHandle, skip: Int) -> AdminResponse {
         let total = session.pointee.filters.count
         let slots = session.pointee.filters.page(from: skip, limit: NodeRequestLimits.pageMax)
         let items = slots.compactMap { slot -> AdminSubscription? in
             guard let filter = worker.filters.filter(slot: slot),
-                let subscriber = worker.filters.subscriber(session: index, slot: slot)
+                let subscriber = worker.filters.subscriber(session: session.index, slot: slot)
             else { return nil }
             return AdminSubscription(
                 filter: [UInt8](filter.filter),

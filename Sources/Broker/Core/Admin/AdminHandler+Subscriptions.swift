@@ -138,7 +138,7 @@ extension AdminHandler {
             subscription.options.maximumQoS,
             QoS(rawValue: UInt8(clamping: settings.maximumQoS)) ?? .exactlyOnce)
         return .success(
-            SubscriptionOptions(rawValue: subscription.options.rawValue & 0xFC | qos.rawValue))
+            subscription.options.with(maximumQoS: qos))
     }
 
     func storedChanged(_ change: AdminStoredChange, _ result: RawSpan) {
@@ -213,7 +213,7 @@ extension AdminHandler {
     func subscribeConnection(
         _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
     ) {
-        withConnection(name, ticket) { session, index in
+        withConnection(name, ticket) { session in
             let settings = worker.tenants[session.pointee.tenant].pointee.settings
             guard !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
@@ -222,7 +222,7 @@ extension AdminHandler {
             case .failure(let refusal): respond(ticket, .refused(refusal))
             case .success(let options):
                 let task = SubscribeTask(
-                    session: worker.ref(session, index), packetID: 0, isSubscribe: true,
+                    session: session.ref, packetID: 0, isSubscribe: true,
                     subscriptionID: subscription.subscriptionID)
                 task.admin = ticket
                 task.entries = [
@@ -230,7 +230,7 @@ extension AdminHandler {
                         filter: subscription.filter, options: options,
                         code: .granted(options.maximumQoS))
                 ]
-                worker.subscribeTransient(task, session, index)
+                worker.subscribeTransient(task, session)
             }
         }
     }
@@ -238,22 +238,21 @@ extension AdminHandler {
     func unsubscribeConnection(
         _ name: AdminConnectionName, _ filter: [UInt8], _ ticket: UInt64
     ) {
-        withConnection(name, ticket) { session, index in
+        withConnection(name, ticket) { session in
             guard !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }
             guard isFilter(filter) else {
                 return respond(ticket, .refused(.filterInvalid))
             }
-            let task = SubscribeTask(
-                session: worker.ref(session, index), packetID: 0, isSubscribe: false)
+            let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: false)
             task.admin = ticket
             task.entries = [
                 SubscribeTask.Entry(
                     filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
             ]
             worker.cancelReplays(of: [filter], session)
-            worker.unsubscribeTransient(task, session, index)
+            worker.unsubscribeTransient(task, session)
         }
     }
 
@@ -268,7 +267,7 @@ extension AdminHandler {
     func respond(_ ticket: UInt64, _ task: SubscribeTask) {
         guard let entry = task.entries.first else { return }
         if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
-            let qos = QoS(rawValue: entry.code.rawValue & 3) ?? .atMostOnce
+            let qos = entry.grantedQoS
             respond(
                 ticket,
                 task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
@@ -277,8 +276,7 @@ extension AdminHandler {
                 $0.pointee.filters.count
                     >= worker.tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
             }
-            respond(
-                ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+            respond(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
         } else if entry.code == .noSubscriptionExisted {
             respond(ticket, .refused(.notFound))
         } else {

@@ -29,16 +29,16 @@ final class AdminHandler<Port: WorkerPort> {
     /// for a turn.
     func receiveLocal(_ bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
-        guard let letter = NodeRequest.decode(letter: RawSpan(_unsafeBytes: bytes)) else {
+        guard let envelope = NodeRequest.decode(envelope: RawSpan(_unsafeBytes: bytes)) else {
             worker.metrics.damagedFrames &+= 1
             return
         }
         worker.metrics.adminRequests &+= 1
-        if letter.address != worker.address { return passOn(bytes, letter) }
-        guard let request = letter.request else {
-            return respond(letter.ticket, .refused(.malformed))
+        if envelope.address != worker.address { return passOn(bytes, envelope) }
+        guard let request = envelope.request else {
+            return respond(envelope.ticket, .refused(.malformed))
         }
-        carryOut(request, letter.ticket)
+        carryOut(request, envelope.ticket)
     }
 
     func respond(_ ticket: UInt64, _ response: AdminResponse) {
@@ -59,7 +59,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .session(let name):
             queryInbox(.show(name.inboxName), name, AdminTask(ticket: ticket, step: .record(name)))
         case .connection(let name):
-            withConnection(name, ticket) { session, index in
+            withConnection(name, ticket) { session in
                 respond(ticket, .connection(describe(session)))
             }
         case .subscriptions(let name, let skip):
@@ -67,12 +67,12 @@ final class AdminHandler<Port: WorkerPort> {
                 .subscriptions(name.inboxName, skip: skip), name,
                 AdminTask(ticket: ticket, step: .subscriptions))
         case .connectionSubscriptions(let name, let skip):
-            withConnection(name, ticket) { session, index in
-                respond(ticket, subscriptionPage(session, index, skip: Int(skip)))
+            withConnection(name, ticket) { session in
+                respond(ticket, subscriptionPage(session, skip: Int(skip)))
             }
         case .disconnect(let name):
-            withConnection(name, ticket) { session, index in
-                disconnect(session, index, nil)
+            withConnection(name, ticket) { session in
+                disconnect(session, nil)
                 respond(ticket, .done)
             }
         case .data(let request): carryOut(request, ticket)
@@ -115,7 +115,7 @@ final class AdminHandler<Port: WorkerPort> {
 
     func queryInbox(_ query: InboxQuery, _ name: AdminSessionName, _ task: AdminTask) {
         let key = InboxKeys.routingKey(name.inboxName)
-        if !worker.ask(.inbox, key, .admin(task), query.encoded) {
+        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(task.ticket, .refused(.busy))
         }
     }

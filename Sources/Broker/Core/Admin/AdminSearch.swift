@@ -85,7 +85,7 @@ extension AdminList {
     }
 
     /// Whether a connection has the client ID, user and address that the search asks for.
-    func admits(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func admits(_ session: SessionHandle) -> Bool {
         let clientID = session.pointee.names.clientID
         guard search.isExactID ? clientID.elementsEqual(pattern) : clientID.starts(with: pattern),
             search.user?.elementsEqual(session.pointee.names.principal) != false

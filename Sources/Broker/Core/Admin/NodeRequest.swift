@@ -227,7 +227,7 @@ extension NodeRequest {
     }
 
     /// Encodes the request in an envelope addressed to a worker.
-    package func letter(ticket: UInt64, to address: WorkerAddress) -> [UInt8] {
+    package func envelope(ticket: UInt64, to address: WorkerAddress) -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
         writer.append(Self.formatVersion)
         writer.append(bigEndian: ticket)
@@ -297,14 +297,14 @@ extension NodeRequest {
     }
 
     /// Decodes an envelope. Returns nil if its header is invalid.
-    package static func decode(letter: RawSpan) -> Envelope? {
-        var reader = ByteReader(letter)
+    package static func decode(envelope: RawSpan) -> Envelope? {
+        var reader = ByteReader(envelope)
         do throws(ByteShortage) {
-            guard try reader.readUInt8(letter) == formatVersion else { return nil }
-            let ticket = try reader.readUInt64(letter)
-            let address = try reader.readWorkerAddress(letter)
+            guard try reader.readUInt8(envelope) == formatVersion else { return nil }
+            let ticket = try reader.readUInt64(envelope)
+            let address = try reader.readWorkerAddress(envelope)
             return Envelope(
-                ticket: ticket, address: address, request: decodeFields(letter, &reader))
+                ticket: ticket, address: address, request: decodeFields(envelope, &reader))
         } catch {
             return nil
         }

@@ -1,3 +1,5 @@
+import Base
+
 /// The QoS 2 publishes of a persistent session that are stored in its outbox and whose PUBREC has
 /// not been sent yet.
 ///
@@ -6,9 +8,9 @@ struct AwaitedOutcomes {
     /// Oldest first. The sequence of a redelivered publish is 0 until the inbox has reported it.
     private var waiting: [(serial: UInt32, sequence: UInt64)] = []
     /// Whether the timer for the next outcome query is running.
-    var hasTimer = false
+    private var hasTimer = false
     /// The serial of the oldest publish at the time that timer was set.
-    var oldestAtTimer: UInt32?
+    private var oldestAtTimer: UInt32?
     var isQueryInFlight = false
 
     var oldestSerial: UInt32? { waiting.first?.serial }
@@ -31,5 +33,21 @@ struct AwaitedOutcomes {
     /// Returns whether the publish was waiting.
     mutating func remove(serial: UInt32) -> Bool {
         waiting.firstIndex { $0.serial == serial }.map { waiting.remove(at: $0) } != nil
+    }
+
+    /// Sets the timer for the next outcome query, unless it is running or no publish waits.
+    mutating func armTimer(token: UInt64, _ timers: inout TimerWheel, now: Instant) {
+        guard !hasTimer, let oldest = oldestSerial else { return }
+        hasTimer = true
+        oldestAtTimer = oldest
+        _ = timers.schedule(
+            at: now + WorkerLimits.outcomeQueryAfter, token: token,
+            kind: TimerKind.outboxOutcome.rawValue)
+    }
+
+    /// Returns true if the oldest publish has waited since the timer was set.
+    mutating func timerFired() -> Bool {
+        hasTimer = false
+        return oldestSerial == oldestAtTimer
     }
 }

@@ -27,7 +27,7 @@ final class CleanSessionDelays {
     func add(_ acknowledgement: DelayedAcknowledgement, backlog: Int, deadline: Instant) {
         let least = consumed + InboxLimits.progressMin(backlog: UInt64(backlog))
         let target = max(least, (delays.last?.target ?? 0) + 1)
-        acknowledgement.remaining += 1
+        acknowledgement.hold()
         delays.append(Delay(acknowledgement: acknowledgement, target: target, deadline: deadline))
     }
 

@@ -13,70 +13,51 @@ import Policy
 extension Worker {
     /// Whether PUBREC waits for the outcome. Under a drop policy the outcome does not affect the
     /// publisher, so PUBREC is sent as soon as the outbox put completes.
-    func awaitsOutcomes(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func awaitsOutcomes(_ session: SessionHandle) -> Bool {
         session.pointee.stored?.limits.policy == .backpressure
     }
 
     /// Waits for the outcome of a publish that the outbox stores under `sequence` (0 if the
     /// sequence is not known).
-    func awaitOutcome(
-        serial: UInt32, sequence: UInt64, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func awaitOutcome(serial: UInt32, sequence: UInt64, _ session: SessionHandle) {
         guard let stored = session.pointee.stored else { return }
         stored.outcomes.add(serial: serial, sequence: sequence)
-        if sequence == 0 { queryOutcome(session, index) }
-        scheduleOutcomeTimer(stored, session, index)
+        if sequence == 0 { queryOutcome(session) }
+        stored.outcomes.armTimer(token: session.token, &timers, now: now)
     }
 
     /// Handles a QoS 2 publish that the client first sent on an earlier connection. The client may
     /// not have received its PUBREC, so the publish waits for the outcome like a new one.
-    func awaitRedelivered(
-        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func awaitRedelivered(_ packetID: UInt16, _ session: SessionHandle) {
         _ = session.pointee.windows.releaseInbound(packetID)
         guard
             let serial = session.pointee.windows.openInbound(
                 packetID: packetID, qos: .exactlyOnce, readAt: LatencyMetrics.stamp(now))
         else { return }
-        awaitOutcome(serial: serial, sequence: 0, session, index)
+        awaitOutcome(serial: serial, sequence: 0, session)
     }
 
-    private func scheduleOutcomeTimer(
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
-        guard !stored.outcomes.hasTimer, let oldest = stored.outcomes.oldestSerial else { return }
-        stored.outcomes.hasTimer = true
-        stored.outcomes.oldestAtTimer = oldest
-        _ = timers.schedule(
-            at: now + WorkerLimits.outcomeQueryAfter, token: connectionToken(session, index),
-            kind: TimerKind.outboxOutcome.rawValue)
-    }
-
-    func outcomeTimerFired(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func outcomeTimerFired(_ session: SessionHandle) {
         guard let stored = session.pointee.stored else { return }
-        stored.outcomes.hasTimer = false
-        if stored.outcomes.oldestSerial == stored.outcomes.oldestAtTimer {
-            queryOutcome(session, index)
-        }
-        scheduleOutcomeTimer(stored, session, index)
+        if stored.outcomes.timerFired() { queryOutcome(session) }
+        stored.outcomes.armTimer(token: session.token, &timers, now: now)
     }
 
     /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
     /// publish could be acknowledged first.
-    func queryOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func queryOutcome(_ session: SessionHandle) {
         guard let stored = session.pointee.stored, !stored.outcomes.isQueryInFlight,
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
         let name = sessionName(session)
-        stored.outcomes.isQueryInFlight = ask(
-            .inbox, InboxKeys.routingKey(name), .outboxOutcome(ref(session, index), serial: serial),
+        stored.outcomes.isQueryInFlight = sendQuery(
+            .inbox, InboxKeys.routingKey(name), .outboxOutcome(session.ref, serial: serial),
             InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
     }
 
-    func outcomeAnswered(
-        _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+    func handleOutcomeResponse(
+        _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: SessionHandle
     ) {
         guard let stored = session.pointee.stored else { return }
         stored.outcomes.isQueryInFlight = false
@@ -84,8 +65,8 @@ extension Worker {
         guard outcome.state != .pending else {
             return stored.outcomes.setSequence(outcome.sequence, of: serial)
         }
-        if stored.outcomes.remove(serial: serial) { complete(serial, outcome, session, index) }
-        if session.pointee.phase == .live { queryOutcome(session, index) }
+        if stored.outcomes.remove(serial: serial) { complete(serial, outcome, session) }
+        if session.pointee.phase == .live { queryOutcome(session) }
     }
 
     func receiveOutboxOutcome(_ body: RawSpan) {
@@ -96,21 +77,18 @@ extension Worker {
         }
         // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
-        withSession(sessionRef(ofToken: token)) { session, index in
+        withSession(SessionRef(token: token)) { session in
             guard let stored = session.pointee.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }
-            complete(serial, outcome, session, index)
+            complete(serial, outcome, session)
             if stored.outcomes.isOldestSequenceUnknown, session.pointee.phase == .live {
-                queryOutcome(session, index)
+                queryOutcome(session)
             }
         }
     }
 
-    private func complete(
-        _ serial: UInt32, _ outcome: OutboxOutcome, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
-        finishPublish(serial, outcome.state == .refused ? .queueFull : .success, session, index)
+    private func complete(_ serial: UInt32, _ outcome: OutboxOutcome, _ session: SessionHandle) {
+        finishPublish(serial, outcome.state == .refused ? .queueFull : .success, session)
     }
 }

@@ -18,16 +18,18 @@ extension Worker {
     /// The insert terms for a message that no publisher waits for, such as a replayed retained
     /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
-        InsertTerms(limits: queueLimits(tenant), backlogBytesMax: nodeLoad.backlogBytesMax(limits))
+        InsertTerms(
+            limits: tenants.queuePolicy(tenant).storedLimits,
+            backlogBytesMax: nodeLoad.backlogBytesMax(limits))
     }
 
     /// The insert terms for a published message.
-    func insertTerms(_ tenant: TenantSlot, _ groups: FanOutProgress) -> InsertTerms {
+    func insertTerms(_ tenant: TenantSlot, _ progress: FanOutProgress) -> InsertTerms {
         var terms = insertTerms(tenant)
         // A message that is returned to its shared group is retried until there is room.
-        if case .group = groups.origin { return terms }
-        terms.isAwaited = groups.waits
-        terms.holdsWhenFull = holdsWhenFull(groups.origin, tenant)
+        if case .group = progress.origin { return terms }
+        terms.isAwaited = progress.waits
+        terms.holdsWhenFull = holdsWhenFull(progress.origin, tenant)
         return terms
     }
 
@@ -48,56 +50,33 @@ extension Worker {
         let publish = trackers[tracker]
         // Never delay a client for its own queue: it may not consume while it waits for its
         // acknowledgement.
-        if isDraining || isPublisher(clientID, of: publish.pointee.origin) { return }
+        if isDraining || publish.pointee.origin.isClient(clientID, in: sessions) { return }
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
         let delays =
-            backpressure.storedQueues[key]
+            storedBackpressure[key]
             ?? StoredQueueDelays(
                 key: key,
                 name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant)
         publish.pointee.remaining += 1
-        delays.add(
-            tracker, deadline: acknowledgementDeadline(tenant),
-            waitsWhileFull: holdsWhenFull(publish.pointee.origin, tenant))
-        guard delays.timer == .none else { return }
-        backpressure.storedQueues[key] = delays
-        scheduleQuery(delays)
-    }
-
-    private func isPublisher(_ clientID: ArraySlice<UInt8>, of origin: PublishOrigin) -> Bool {
-        switch origin {
-        case .session(let ref, _), .batch(let ref, _, _):
-            return find(ref)?.pointee.names.clientID.elementsEqual(clientID) == true
-        case .outbox(let task): return task.publisher.clientID.elementsEqual(clientID)
-        case .none, .group, .admin: return false
-        }
-    }
-
-    /// Sets the timer for the next query or deadline. Removes the queue's entry if it no longer
-    /// delays any publish.
-    private func scheduleQuery(_ delays: StoredQueueDelays) {
-        timers.cancel(delays.timer)
-        guard let deadline = delays.deadline else {
-            return backpressure.storedQueues[delays.key] = nil
-        }
-        let spacing = WorkerLimits.progressQuerySpacing * backpressure.storedQueues.count
-        let next = delays.isQueryInFlight ? deadline : now + max(delays.interval, spacing)
-        delays.timer = timers.schedule(
-            at: min(next, deadline), token: delays.key, kind: TimerKind.storedDelays.rawValue)
+        let waitsWhileFull = holdsWhenFull(publish.pointee.origin, tenant)
+        let deadline = tenants.queuePolicy(tenant).acknowledgementDeadline(from: now)
+        storedBackpressure.delay(
+            tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull, &timers,
+            now: now)
     }
 
     func storedDelaysTimerFired(_ key: UInt64) {
-        guard let delays = backpressure.storedQueues[key] else { return }
+        guard let delays = storedBackpressure[key] else { return }
         delays.timer = .none
         let (expired, missed) = delays.expire(at: isDraining ? .distantFuture : now)
-        if let missed, !isDraining { queryProgress(delays.name, timeout: missed, .unanswered) }
+        if let missed, !isDraining { queryProgress(delays.name, timeout: missed, .responseIgnored) }
         if delays.deadline != nil, !delays.isQueryInFlight,
             queryProgress(delays.name, .queueProgress(delays))
         {
             delays.beginQuery()
         }
-        scheduleQuery(delays)
+        storedBackpressure.scheduleQuery(delays, &timers, now: now)
         for tracker in expired { fanOutLegDone(tracker) }
     }
 
@@ -107,14 +86,14 @@ extension Worker {
     ) -> Bool {
         let query = ProgressQuery(
             session: name, backlogBytesMax: nodeLoad.backlogBytesMax(limits), timeout: timeout)
-        return ask(
+        return sendQuery(
             .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }
 
-    func progressAnswered(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
-        guard backpressure.storedQueues[delays.key] === delays else { return }
-        let released = delays.endQuery(progress, deadline: acknowledgementDeadline(delays.tenant))
-        scheduleQuery(delays)
+    func handleProgressResponse(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
+        let deadline = tenants.queuePolicy(delays.tenant).acknowledgementDeadline(from: now)
+        let released = storedBackpressure.endQuery(
+            of: delays, progress, deadline: deadline, &timers, now: now)
         for tracker in released { fanOutLegDone(tracker) }
     }
 

@@ -22,17 +22,10 @@ extension Worker {
     /// and its sessions are gone. Shared-group messages that may go to another member are returned
     /// to their groups.
     private func forgetDeliveries(of node: NodeID) {
-        var lost = awaited.removeAll(from: node)
-        // Sort into sending order, because a dictionary's order differs from run to run.
-        let open = deferred.filter { $0.key.address.node == node }.sorted {
-            ($0.key.address.worker.rawValue, $0.key.number)
-                < ($1.key.address.worker.rawValue, $1.key.number)
-        }
-        lost += open.map(\.value)
-        deferred = deferred.filter { $0.key.address.node != node }
+        let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
         metrics.deliveriesLost &+= UInt64(lost.count)
         admin.peerLost(node)
-        groupOrder.busyMembers = groupOrder.busyMembers.filter { $0.address.node != node }
+        groupOrder.forgetMembers(of: node)
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
             fanOutLegDone(one.tracker)
@@ -86,10 +79,10 @@ extension Worker {
             // Skip closing connections. If its peer does not read the remaining output, such a
             // connection can outlast its ownership of the client ID by a long time.
             guard session.pointee.phase != .closing else { continue }
-            announce(owner(session, Int32(index)), of: session, wanted)
+            announce(owner(session), of: session, wanted)
             // The previous leader may have finished the fan-out of this session's QoS 2 publishes
             // without reporting the outcome.
-            queryOutcome(session, Int32(index))
+            queryOutcome(session)
         }
         for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
             announce(owner, wanted)
@@ -120,7 +113,7 @@ extension Worker {
     }
 
     private func announce(
-        _ owner: OwnerAnnounceMessage, of session: UnsafeMutablePointer<Session>? = nil,
+        _ owner: OwnerAnnounceMessage, of session: SessionHandle? = nil,
         _ wanted: OwnerResyncRequest
     ) {
         let key = InboxKeys.routingKey(owner.session)

@@ -38,9 +38,7 @@ struct InputScheduler {
 
     // MARK: Pausing
 
-    static func pause(
-        _ session: UnsafeMutablePointer<Session>, for reason: PauseReasons, _ port: some WorkerPort
-    ) {
+    static func pause(_ session: SessionHandle, for reason: PauseReasons, _ port: some WorkerPort) {
         let wasPaused = session.pointee.pause.isPaused
         session.pointee.pause.reasons.formUnion(reason)
         if !wasPaused { port.pauseInput(session.pointee.connection) }
@@ -49,8 +47,8 @@ struct InputScheduler {
     /// Removes one reason, and resumes reading if it was the last one. `whenNoLongerBusy` runs
     /// before that if the reason was the last of `PauseReasons.busy`.
     static func resume(
-        _ session: UnsafeMutablePointer<Session>, from reason: PauseReasons,
-        _ port: some WorkerPort, whenNoLongerBusy: () -> Void
+        _ session: SessionHandle, from reason: PauseReasons, _ port: some WorkerPort,
+        whenNoLongerBusy: () -> Void
     ) {
         guard session.pointee.pause.isFor(reason) else { return }
         session.pointee.pause.reasons.subtract(reason)

@@ -22,7 +22,7 @@ struct OutputCursors: ~Copyable {
         /// The session that owns the cursor, or nil once the cursor is committed. The pointer stays
         /// valid because sessions do not move in memory and commit their cursor before they are
         /// freed.
-        var session: UnsafeMutablePointer<Session>?
+        var session: SessionHandle?
     }
 
     private var cursors: UnsafeMutablePointer<Cursor>

@@ -24,9 +24,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
 
     /// Returns memory for `count` bytes of output. The next call on the writer must be `wrote`.
     @inline(__always)
-    mutating func reserve(
-        _ count: Int, _ session: UnsafeMutablePointer<Session>
-    ) -> UnsafeMutableRawPointer {
+    mutating func reserve(_ count: Int, _ session: SessionHandle) -> UnsafeMutableRawPointer {
         let index = session.pointee.cursor
         if index >= 0 {
             let cursor = cursors[pointer: index]
@@ -36,7 +34,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     }
 
     @inline(__always)
-    func wrote(_ count: Int, _ session: UnsafeMutablePointer<Session>) {
+    func wrote(_ count: Int, _ session: SessionHandle) {
         let cursor = cursors[pointer: session.pointee.cursor]
         cursor.pointee.position += count
         cursor.pointee.room &-= count
@@ -45,7 +43,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
 
     /// Writes the packet that `encode` produces. Returns false if `encode` produced no bytes.
     mutating func writePacket(
-        _ session: UnsafeMutablePointer<Session>, _ encode: (inout ByteWriter) -> Void
+        _ session: SessionHandle, _ encode: (inout ByteWriter) -> Void
     ) -> Bool {
         scratch.removeAll()
         encode(&scratch)
@@ -54,18 +52,14 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
         return true
     }
 
-    private mutating func append(
-        _ bytes: UnsafeRawBufferPointer, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private mutating func append(_ bytes: UnsafeRawBufferPointer, _ session: SessionHandle) {
         reserve(bytes.count, session).copyMemory(
             from: bytes.baseAddress.unsafelyUnwrapped, byteCount: bytes.count)
         wrote(bytes.count, session)
     }
 
     @inline(never)
-    private mutating func claim(
-        _ count: Int, _ session: UnsafeMutablePointer<Session>
-    ) -> UnsafeMutableRawPointer {
+    private mutating func claim(_ count: Int, _ session: SessionHandle) -> UnsafeMutableRawPointer {
         settle(session)
         let connection = session.pointee.connection
         let (before, room) = port._withUnsafeGuaranteedRef {
@@ -86,7 +80,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     /// Commits the session's written bytes to the port. `shared` is the end of the last packet,
     /// which follows by reference, through `WorkerPort.appendShared`.
     mutating func settle(
-        _ session: UnsafeMutablePointer<Session>,
+        _ session: SessionHandle,
         shared: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
     ) {
         let index = session.pointee.cursor
@@ -125,7 +119,7 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     /// Returns the bytes that have not been sent to the client. While a cursor is open, the count
     /// may include bytes that the poller has sent since the claim.
     @inline(__always)
-    func unsentCount(_ session: UnsafeMutablePointer<Session>) -> Int {
+    func unsentCount(_ session: SessionHandle) -> Int {
         let index = session.pointee.cursor
         if index < 0 {
             return port._withUnsafeGuaranteedRef { $0.outputCount(session.pointee.connection) }
@@ -137,14 +131,12 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     /// Whether more than `limit` bytes are unsent. The port's exact count decides, because the port
     /// reports `outputDrained` by the same count.
     @inline(__always)
-    mutating func isAbove(_ limit: Int, _ session: UnsafeMutablePointer<Session>) -> Bool {
+    mutating func isAbove(_ limit: Int, _ session: SessionHandle) -> Bool {
         unsentCount(session) > limit && isSettledAbove(limit, session)
     }
 
     @inline(never)
-    private mutating func isSettledAbove(
-        _ limit: Int, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private mutating func isSettledAbove(_ limit: Int, _ session: SessionHandle) -> Bool {
         settle(session)
         return unsentCount(session) > limit
     }
@@ -157,16 +149,14 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
     }
 
     /// Starts or continues to watch a session. Returns how long its output has made no progress.
-    mutating func watch(
-        _ session: UnsafeMutablePointer<Session>, unsent: Int, now: Instant
-    ) -> Duration {
+    mutating func watch(_ session: SessionHandle, unsent: Int, now: Instant) -> Duration {
         session.pointee.flags.insert(.writeWatched)
         return writeWatch.stall(
             of: session.pointee.generation, unsent: unsent,
             oldestDelivery: session.pointee.windows.outbound.base, now: now)
     }
 
-    mutating func stopWatching(_ session: UnsafeMutablePointer<Session>) {
+    mutating func stopWatching(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.writeWatched) else { return }
         session.pointee.flags.remove(.writeWatched)
         writeWatch.remove(session.pointee.generation)

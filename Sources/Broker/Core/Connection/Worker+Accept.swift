@@ -13,14 +13,14 @@ extension Worker {
         guard !isDraining, let index = sessions.insert(key, listener: listener, now: now) else {
             return -1
         }
-        let session = sessions[pointer: index]
+        let session = sessions[index]
         coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
         metrics.connectionsAccepted &+= 1
         if isTooFast { session.pointee.flags.insert(.tooFast) }
         armConnectTimer(
-            session, index,
+            session,
             at: connectDeadline ?? now + .seconds(WorkerLimits.connectTimeoutSeconds))
         port.setInputLimit(key, limits.bytesBeforeConnect)
         return index
@@ -42,11 +42,11 @@ extension Worker {
     }
 
     /// The peer of a connection. Available at least until CONNACK has been sent.
-    package func peer(of index: Int32) -> PeerName? { sessions[pointer: index].pointee.cold?.peer }
+    package func peer(of index: Int32) -> PeerName? { sessions[index].pointee.cold?.peer }
 
     /// Updates the peer after a WebSocket upgrade has revealed the client's real address.
     package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
-        let session = sessions[pointer: index]
+        let session = sessions[index]
         coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port

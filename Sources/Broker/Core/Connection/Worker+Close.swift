@@ -16,8 +16,8 @@ package enum ConnectionEnd: Sendable {
 /// Closing connections: DISCONNECT, broken sockets, and session cleanup.
 extension Worker {
     /// Closes a connection from the broker's side, after its pending output has been sent.
-    func end(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ event: @autoclosure () -> Event,
+    func closeConnection(
+        _ session: SessionHandle, _ event: @autoclosure () -> Event,
         because cause: EventCause? = nil
     ) {
         guard session.pointee.phase != .closing else { return }
@@ -26,7 +26,7 @@ extension Worker {
             event
         }
         raiseDisconnected(session, event, because: cause)
-        leave(session, index)
+        leave(session)
         output.settle(session)
         output.tracer?.closing(session, event, cause)
         port.close(session.pointee.connection, afterFlush: true)
@@ -36,9 +36,8 @@ extension Worker {
     /// reason before the connection closes. A 3.x connection is just closed. A client that has no
     /// CONNACK yet is sent a CONNACK with the reason.
     func disconnect(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
-        _ event: @autoclosure () -> Event, reason: String? = nil, serverReference: [UInt8]? = nil,
-        because cause: EventCause? = nil
+        _ session: SessionHandle, _ reasonCode: ReasonCode, _ event: @autoclosure () -> Event,
+        reason: String? = nil, serverReference: [UInt8]? = nil, because cause: EventCause? = nil
     ) {
         if session.pointee.phase != .live {
             refuseUnfinished(session, reasonCode, reason: reason)
@@ -51,13 +50,13 @@ extension Worker {
             let limit = Int(session.pointee.packetSizeMax)
             send(session) { packet.encode(.v5, limit: limit, into: &$0) }
         }
-        end(session, index, event(), because: cause)
+        closeConnection(session, event(), because: cause)
     }
 
     /// Sends the CONNACK for a CONNECT in progress that is aborted. Some DISCONNECT reason codes
     /// are not valid in CONNACK; those are sent as `serverUnavailable`.
     private func refuseUnfinished(
-        _ session: UnsafeMutablePointer<Session>, _ reasonCode: ReasonCode, reason: String?
+        _ session: SessionHandle, _ reasonCode: ReasonCode, reason: String?
     ) {
         guard session.pointee.phase != .awaitsConnect, session.pointee.phase != .closing else {
             return
@@ -67,13 +66,11 @@ extension Worker {
     }
 
     /// Handles DISCONNECT from the client.
-    func handleDisconnect(
-        _ packet: DisconnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func handleDisconnect(_ packet: DisconnectPacket, _ session: SessionHandle) {
         if let seconds = packet.sessionExpiryInterval {
             guard seconds == 0 || session.pointee.agreed.asksForExpiry else {
                 disconnect(
-                    session, index, .protocolError,
+                    session, .protocolError,
                     .disconnect(.protocolViolation(statement: "session expiry raised from 0")))
                 return
             }
@@ -84,26 +81,24 @@ extension Worker {
                 coldState(session).expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
             }
         }
-        disconnectByClient(packet, session, index)
+        disconnectByClient(packet, session)
     }
 
-    private func disconnectByClient(
-        _ packet: DisconnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func disconnectByClient(_ packet: DisconnectPacket, _ session: SessionHandle) {
         // Only reason code 0x00 discards the will. With 0x04 or any error code, the will is
         // published.
         if packet.reasonCode == .normalDisconnection {
             session.pointee.flags.insert(.willDiscarded)
         }
-        end(session, index, .disconnect(.byClient(withoutDisconnect: false)))
+        closeConnection(session, .disconnect(.byClient(withoutDisconnect: false)))
     }
 
     /// Called when the port has closed the connection. Frees the session's cell.
     package func closed(_ index: Int32, _ reason: ConnectionEnd) {
-        let session = sessions[pointer: index]
+        let session = sessions[index]
         if session.pointee.phase != .closing {
             reportLoss(reason, session)
-            leave(session, index)
+            leave(session)
         }
         output.settle(session)
         output.tracer?.forget(session)
@@ -111,9 +106,7 @@ extension Worker {
         sessions.remove(index)
     }
 
-    private func reportLoss(
-        _ reason: ConnectionEnd, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func reportLoss(_ reason: ConnectionEnd, _ session: SessionHandle) {
         let isLive = session.pointee.phase == .live
         let event: Event =
             switch reason {
@@ -151,15 +144,16 @@ extension Worker {
 
     /// Whether the connection was opened and then closed, reset or abandoned without sending any
     /// MQTT byte.
-    private func isHealthCheck(_ session: UnsafeMutablePointer<Session>, _ event: Event) -> Bool {
-        guard session.pointee.phase == .awaitsConnect, session.pointee.cold?.hasSentBytes != true
+    private func isHealthCheck(_ session: SessionHandle, _ event: Event) -> Bool {
+        guard session.pointee.phase == .awaitsConnect,
+            session.pointee.cold?.handshake.hasSentBytes != true
         else { return false }
         return [.channelError, .connectTimeout, .byServer].contains(event.kind)
     }
 
     /// Removes the session from this worker: drops its routes, detaches its persistent session, and
     /// releases its client id and quotas.
-    private func leave(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func leave(_ session: SessionHandle) {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
@@ -167,18 +161,18 @@ extension Worker {
         }
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
-        authorizations.expiries.cancel(index, &timers)
+        authorizations.expiries.cancel(session.index, &timers)
         output.stopWatching(session)
-        if !largePackets.isEmpty { largePackets.remove(ref(session, index)) }
-        endDelays(session, index)
-        leaveGroups(session, index)
+        if !largePackets.isEmpty { largePackets.remove(session.ref) }
+        cleanBackpressure.endDelays(session, &timers)
+        leaveGroups(session)
         replays.remove(session)
-        for slot in session.pointee.filters.array { dropFilter(slot, session, index) }
+        for slot in session.pointee.filters.array { dropFilter(slot, session) }
         session.pointee.filters.removeAll()
         if session.pointee.flags.contains(.attached) {
-            detach(session, index)
+            detach(session)
         } else if session.pointee.flags.contains(.owned) {
-            freeClientID(of: owner(session, index))
+            freeClientID(of: owner(session))
         }
         let unsent = session.pointee.windows.queue.count
         if unsent > 0 {
@@ -186,7 +180,7 @@ extension Worker {
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
             ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
-        releaseReservedSession(session)
+        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
         tenants.giveBackConnection(session)
         if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
         session.pointee.transition(.closed)
@@ -195,7 +189,7 @@ extension Worker {
     /// Notifies the inbox that the connection has closed. The client id is not released until the
     /// inbox has applied this. Otherwise the next connection would find the session and the will in
     /// their state from before the disconnect.
-    private func detach(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func detach(_ session: SessionHandle) {
         let name = sessionName(session)
         let stored = session.pointee.stored
         if let stored, !stored.acknowledgements.isEmpty {
@@ -215,10 +209,13 @@ extension Worker {
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
-        if command.reason == .connectionLost {
-            command.postponeWillSeconds = willPostponement(session)
+        if command.reason == .connectionLost, let cold = session.pointee.cold,
+            tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
+        {
+            command.postponeWillSeconds = cold.will.postponement(
+                keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored)
         }
-        let task = DepartureTask(owner: owner(session, index), command: command)
+        let task = DepartureTask(owner: owner(session), command: command)
         departing[task.owner.connectionToken] = task.owner
         if !parking.deferDeparture(task, of: session.pointee.publisherHash) { depart(task) }
     }
@@ -238,51 +235,38 @@ extension Worker {
         if isDone || !isRetried(.departure(task)) { freeClientID(of: task.owner) }
     }
 
-    func owner(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> OwnerAnnounceMessage {
+    func owner(_ session: SessionHandle) -> OwnerAnnounceMessage {
         OwnerAnnounceMessage(
             session: sessionName(session), principal: session.pointee.principal,
             ownerEpoch: session.pointee.ownerEpoch,
-            connectionToken: connectionToken(session, index))
+            connectionToken: session.token)
     }
 
-    private func detachReason(_ session: UnsafeMutablePointer<Session>) -> DetachReason {
+    private func detachReason(_ session: SessionHandle) -> DetachReason {
         if session.pointee.flags.contains(.willDiscarded) { return .discardWill }
         // Before CONNACK no connection was established, so none was lost and the will is discarded.
         // The exception is a persistent session's delayed will. It replaces the will that this
         // attach cancelled, until the next attach cancels it in turn.
-        let isDelayed = session.pointee.cold?.will.map { $0.delayInterval > 0 } ?? false
+        let isDelayed = session.pointee.cold?.will.message.map { $0.delayInterval > 0 } ?? false
         if session.pointee.phase == .attaching, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
-        if let will = session.pointee.cold?.will, !permitsWill(will, session) {
+        if let will = session.pointee.cold?.will.message, !permitsWill(will, session) {
             refuseWill(will, session)
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
         if draining.isActive, settings.noWillWhenServerShuttingDown == true {
-            if let will = session.pointee.cold?.will { dropWill(will, .willSuppressed, session) }
+            if let will = session.pointee.cold?.will.message {
+                dropWill(will, .willSuppressed, session)
+            }
             return .discardWill
         }
         return .connectionLost
     }
 
-    /// The number of seconds to postpone the will because this node is shutting down or draining; 0
-    /// if the will is not postponed.
-    private func willPostponement(_ session: UnsafeMutablePointer<Session>) -> UInt16 {
-        guard let cold = session.pointee.cold, cold.isClosedByDrain, cold.will != nil,
-            tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
-        else { return 0 }
-        // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
-        // could be published after its return.
-        if cold.hasAssignedID, !session.pointee.windows.isStored { return 0 }
-        let bounds = WorkerLimits.postponedWillSeconds
-        guard session.pointee.keepAlive > 0 else { return bounds.upperBound }
-        let seconds = UInt16(clamping: Int(session.pointee.keepAlive) * 3 / 2)
-        return min(max(seconds, bounds.lowerBound), bounds.upperBound)
-    }
-
     /// Reports and drops a will that its client is no longer authorized to publish.
-    func refuseWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
+    func refuseWill(_ will: WillMessage, _ session: SessionHandle) {
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
         report(.pubActionDisallow, session) {
@@ -292,9 +276,7 @@ extension Worker {
         dropWill(will, .noPubPermission, session)
     }
 
-    func dropWill(
-        _ will: WillMessage, _ reason: DropReason, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func dropWill(_ will: WillMessage, _ reason: DropReason, _ session: SessionHandle) {
         countDrop(reason, kind: .willDistError, session.pointee.tenant) {
             record(session) {
                 .publish(
@@ -303,14 +285,5 @@ extension Worker {
                         qos: Int(will.qos.rawValue), reason: reason.name))
             }
         }
-    }
-
-    /// Disconnects clients whose queue overflowed under a policy that disconnects slow consumers.
-    func endSlowConsumers() {
-        guard !slowConsumers.isEmpty else { return }
-        for ref in slowConsumers {
-            withSession(ref) { disconnectSlowConsumer(.queueFull, $0, $1) }
-        }
-        slowConsumers.removeAll(keepingCapacity: true)
     }
 }

@@ -2,17 +2,17 @@ import Base
 
 /// Pauses and resumes reading from connections.
 extension Worker {
-    func pauseInput(_ session: UnsafeMutablePointer<Session>, for reason: PauseReasons) {
+    func pauseInput(_ session: SessionHandle, for reason: PauseReasons) {
         withPort { InputScheduler.pause(session, for: reason, $0) }
     }
 
     /// Does nothing unless the connection is paused for `reason`.
     @inline(__always)
-    func resumeInput(_ session: UnsafeMutablePointer<Session>, from reason: PauseReasons) {
+    func resumeInput(_ session: SessionHandle, from reason: PauseReasons) {
         if session.pointee.pause.isFor(reason) { removePause(reason, session) }
     }
 
-    private func removePause(_ reason: PauseReasons, _ session: UnsafeMutablePointer<Session>) {
+    private func removePause(_ reason: PauseReasons, _ session: SessionHandle) {
         withPort { port in
             InputScheduler.resume(session, from: reason, port) {
                 replays.releaseIfIdle(session)
@@ -26,7 +26,7 @@ extension Worker {
 
     /// Pauses a live connection for `yield`. Returns false if it is not live or has yielded
     /// already.
-    func beginYield(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func beginYield(_ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, !session.pointee.pause.isFor(.yield) else {
             return false
         }
@@ -36,13 +36,13 @@ extension Worker {
 
     /// Leaves the rest of the connection's input for the next turn.
     @inline(never)
-    func yieldInput(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        if beginYield(session) { input.waitForTurn(ref(session, index)) }
+    func yieldInput(_ session: SessionHandle) {
+        if beginYield(session) { input.waitForTurn(session.ref) }
     }
 
     /// Leaves the rest of the connection's input until fewer publishes wait for route lookups.
-    func yieldToRoutes(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        if beginYield(session) { input.waitForRoutes(ref(session, index)) }
+    func yieldToRoutes(_ session: SessionHandle) {
+        if beginYield(session) { input.waitForRoutes(session.ref) }
     }
 
     /// Whether connections wait for route lookups although there is room again.
@@ -52,12 +52,14 @@ extension Worker {
     func resumeYielded() {
         input.adaptQuantum(deliveriesCaused: metrics.deliveriesCaused)
         if canResumeRouteWaiters { input.releaseWaitingForRoutes() }
-        if !backpressure.congestedRanges.isEmpty { resumePublishersWithRoom() }
+        if pausedPublishers.waitForRanges {
+            pausedPublishers.removeWithRoom(in: client) { input.waitForTurn($0) }
+        }
         guard input.hasWaitingForTurn else { return }
         let waiting = input.takeWaitingForTurn()
         metrics.inputsYielded &+= UInt64(waiting.count)
         for publisher in waiting {
-            withSession(publisher) { session, _ in resumeInput(session, from: .yield) }
+            withSession(publisher) { session in resumeInput(session, from: .yield) }
         }
     }
 }

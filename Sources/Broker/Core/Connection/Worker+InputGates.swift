@@ -7,12 +7,10 @@ extension Worker {
     /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
     /// not, the connection is paused.
     @inline(never)
-    func admitLargePacket(
-        size: Int, received: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func admitLargePacket(size: Int, received: Int, _ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live else { return true }
         let isAdmitted = largePackets.admit(
-            ref(session, index), size: size, received: received,
+            session.ref, size: size, received: received,
             budget: LargePacketGate.budget(limits, overload.pressure), now: now)
         return isAdmitted || !beginYield(session)
     }
@@ -20,9 +18,9 @@ extension Worker {
     /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection. If
     /// so, the connection is paused.
     @inline(never)
-    func waitsForPublishes(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    func waitsForPublishes(_ session: SessionHandle) -> Bool {
         guard hasUnroutedPublishes(session), beginYield(session) else { return false }
-        packetOrder.wait(ref(session, index))
+        packetOrder.wait(session.ref)
         return true
     }
 
@@ -32,7 +30,7 @@ extension Worker {
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
     }
 
-    private func hasUnroutedPublishes(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    private func hasUnroutedPublishes(_ session: SessionHandle) -> Bool {
         let publisher = session.pointee.publisherHash
         return packetOrder.hasParked(publisher)
             || retainOrder.contains(RetainQueueKey(publisherHash: publisher, isOutbox: false))
@@ -58,13 +56,13 @@ extension Worker {
                     || hasUnroutedPublishes(session)
             }, isPaused: { find($0)?.pointee.pause.isPaused ?? false })
         for waiting in resumed {
-            withSession(waiting) { session, _ in resumeInput(session, from: .yield) }
+            withSession(waiting) { session in resumeInput(session, from: .yield) }
         }
         for sender in stalled {
-            withSession(sender) { session, index in
+            withSession(sender) { session in
                 let text = "a large packet is arriving too slowly while others wait for memory"
                 disconnect(
-                    session, index, .serverBusy, .disconnect(.serverBusy(reason: text)),
+                    session, .serverBusy, .disconnect(.serverBusy(reason: text)),
                     because: EventCause(text, "limits.memory"))
             }
         }

@@ -6,17 +6,17 @@ import Policy
 extension Worker {
 
     /// Commits pending output before the port writes to the connection directly.
-    package func commitPendingOutput(_ index: Int32) { output.settle(sessions[pointer: index]) }
+    package func commitPendingOutput(_ index: Int32) { output.settle(sessions[index]) }
 
     /// Called when a connection's pending output has fallen to the low watermark.
     package func outputDrained(_ index: Int32) {
-        let session = sessions[pointer: index]
+        let session = sessions[index]
         guard session.pointee.flags.contains(.outputFull) else { return }
         session.pointee.flags.remove(.outputFull)
         session.pointee.cold?.outputAllowance = 0
         guard session.pointee.phase == .live else { return }
         resumeInput(session, from: .outputBacklog)
-        resumeOutput(session, index)
+        resumeOutput(session)
     }
 
     // MARK: Control packets
@@ -26,9 +26,7 @@ extension Worker {
     /// Returns false if nothing was written because the packet exceeds the client's maximum packet
     /// size.
     @discardableResult
-    func send<Outcome>(
-        _ session: UnsafeMutablePointer<Session>, _ write: (inout ByteWriter) -> Outcome
-    ) -> Bool {
+    func send<Outcome>(_ session: SessionHandle, _ write: (inout ByteWriter) -> Outcome) -> Bool {
         guard output.writePacket(session, { _ = write(&$0) }) else { return false }
         metrics.packetsOut &+= 1
         return true
@@ -37,8 +35,7 @@ extension Worker {
     /// Fast path that sends a PUBACK, PUBREC, PUBREL or PUBCOMP without properties.
     @inline(__always)
     func sendAcknowledgement(
-        _ type: PacketType, _ session: UnsafeMutablePointer<Session>, packetID: UInt16,
-        reasonCode: ReasonCode
+        _ type: PacketType, _ session: SessionHandle, packetID: UInt16, reasonCode: ReasonCode
     ) {
         let size = AckEncoding.write(
             type, session.pointee.windows.version, packetID: packetID, reasonCode: reasonCode,
@@ -51,8 +48,7 @@ extension Worker {
     /// order.
     @inline(__always)
     func sendAcknowledgements(
-        _ type: PacketType, _ count: Int, _ session: UnsafeMutablePointer<Session>,
-        packetID: (Int) -> UInt16
+        _ type: PacketType, _ count: Int, _ session: SessionHandle, packetID: (Int) -> UInt16
     ) {
         let size = AckEncoding.plainSize
         let prefix = AckEncoding.plainPrefix(type)
@@ -67,7 +63,7 @@ extension Worker {
     }
 
     @inline(__always)
-    func sendPingResponse(_ session: UnsafeMutablePointer<Session>) {
+    func sendPingResponse(_ session: SessionHandle) {
         let packet = (PacketType.pingresp.rawValue << 4, UInt8(0))
         output.reserve(2, session).storeBytes(of: packet, as: (UInt8, UInt8).self)
         output.wrote(2, session)
@@ -75,8 +71,8 @@ extension Worker {
     }
 
     func writeConnack(
-        _ session: UnsafeMutablePointer<Session>, _ version: ProtocolVersion,
-        _ reasonCode: ReasonCode, reason: String? = nil, serverReference: [UInt8]? = nil
+        _ session: SessionHandle, _ version: ProtocolVersion, _ reasonCode: ReasonCode,
+        reason: String? = nil, serverReference: [UInt8]? = nil
     ) {
         var packet = ConnackPacket(sessionPresent: false, reasonCode: reasonCode)
         packet.properties.serverReference = serverReference

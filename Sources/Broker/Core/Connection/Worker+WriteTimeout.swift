@@ -11,17 +11,17 @@ extension Worker {
             guard let session = sessions.session(at: cell), session.pointee.phase == .live else {
                 continue
             }
-            checkWrite(session, Int32(cell))
+            checkWrite(session)
         }
     }
 
-    private func checkWrite(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func checkWrite(_ session: SessionHandle) {
         output.settle(session)
         let unsent = output.unsentCount(session)
         let seconds = tenants[session.pointee.tenant].pointee.settings.writeTimeoutSeconds
         guard unsent > 0, seconds > 0 else { return output.stopWatching(session) }
         let stall = output.watch(session, unsent: unsent, now: now)
         guard stall >= .seconds(seconds), now >= timeoutsDeferredUntil else { return }
-        disconnect(session, index, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
+        disconnect(session, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
     }
 }

@@ -72,4 +72,26 @@ final class FanOutReceivers {
         }
         return true
     }
+
+    /// The subscription identifiers of a receiver that has more than one.
+    func identifiers(at position: Int) -> SubscriptionIDs? {
+        manyIdentifiers.isEmpty ? nil : manyIdentifiers[position]
+    }
+
+    /// Whether the receiver is still the same session and is still subscribed. `mayHaveLeft` says
+    /// whether any session has unsubscribed since the list was made.
+    func isStillSubscribed(
+        at position: Int, mayHaveLeft: Bool, _ sessions: borrowing LocalSessionTable,
+        _ filters: borrowing FilterTable
+    ) -> Bool {
+        let (subscriber, generation) = self[position]
+        guard sessions.generation(at: subscriber.session) == generation else { return false }
+        guard mayHaveLeft else { return true }
+        return tokens.contains { value in
+            let token = FilterToken(value)
+            return filters.filter(slot: token.slot) != nil
+                && filters.token(slot: token.slot) == token
+                && filters.subscriber(session: subscriber.session, slot: token.slot) != nil
+        }
+    }
 }

@@ -31,7 +31,7 @@ struct PublishTrackerTable: ~Copyable {
     }
 
     /// Records that a leg has failed, so that the publisher gets no positive acknowledgement.
-    func recordSocketFailure(_ outcome: PublishOutcome, of tracker: TrackerRef) {
+    func recordLegFailure(_ outcome: PublishOutcome, of tracker: TrackerRef) {
         // MQTT 3.x publishes are acknowledged despite a full queue, so `queueFull` must not
         // overwrite another failure.
         if case .queueFull = outcome, self[tracker].pointee.outcome.reasonCode.isFailure { return }

@@ -20,20 +20,17 @@ struct Delivery {
 extension Worker {
     /// Delivers a live message to a transient session of this worker. The message is sent, queued,
     /// or dropped by policy.
-    func deliver(
-        _ message: inout Message, _ options: Delivery, to index: Int32
-    ) {
-        let session = sessions[pointer: index]
+    func deliver(_ message: inout Message, _ options: Delivery, to session: SessionHandle) {
         guard session.pointee.phase == .live else {
             drop(.sessionClosed, message, session)
             return
         }
-        guard permitsDelivery(message, options.qos, session, index) else { return }
+        guard permitsDelivery(message, options.qos, session) else { return }
         if message.retainVersion != 0, wasReplayed(message, options.qos, session) { return }
         if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
             return
         }
-        if options.qos == .atMostOnce, !mustQueueQoS0(session) {
+        if options.qos == .atMostOnce, !session.pointee.mustQueueQoS0 {
             deliverQoS0(&message, options, session)
             return
         }
@@ -47,14 +44,13 @@ extension Worker {
                 session.pointee.windows.cancelNewestOutbound()
             }
         } else {
-            enqueue(&message, options, session, index)
+            enqueue(&message, options, session)
         }
     }
 
     @inline(__always)
     private func deliverQoS0(
-        _ message: inout Message, _ options: Delivery,
-        _ session: UnsafeMutablePointer<Session>
+        _ message: inout Message, _ options: Delivery, _ session: SessionHandle
     ) {
         if !isTooSlow(message, .atMostOnce, session) {
             _ = write(&message, options, to: session)
@@ -64,12 +60,11 @@ extension Worker {
     /// Drops a QoS 0 message if the client has too much unread output, and returns true if it did.
     /// While the client's input is paused for unread output, every QoS 0 message is dropped;
     /// otherwise the pause might never end.
-    func isTooSlow(
-        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func isTooSlow(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
         guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
             session.pointee.pause.isFor(.outputBacklog)
-                || output.isAbove(WorkerLimits.outputQoS0Max + outputAllowance(session), session)
+                || output.isAbove(
+                    WorkerLimits.outputQoS0Max + session.pointee.outputAllowance, session)
         else { return false }
         reportSlowConsumer(session)
         drop(.slowConsumer, message, session)
@@ -78,10 +73,7 @@ extension Worker {
 
     /// Writes a PUBLISH. Returns false if the message was dropped because it has expired or exceeds
     /// the client's maximum packet size.
-    func write(
-        _ message: inout Message, _ options: Delivery,
-        to session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func write(_ message: inout Message, _ options: Delivery, to session: SessionHandle) -> Bool {
         let expiry = message.remainingSeconds(messageTime)
         // A QoS 2 message that has already been sent does not expire [MQTT-4.3.3-7].
         if expiry == 0, !options.dup || options.qos != .exactlyOnce {
@@ -112,7 +104,7 @@ extension Worker {
     @inline(__always)
     func writeCopy(
         _ message: borrowing Message, _ options: Delivery, _ variant: Int, _ expiry: UInt32?,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> Bool {
         let frame = locateFrame(variant, message, options, expiry, session)
         guard frame.count <= Int(session.pointee.packetSizeMax) else {
@@ -136,7 +128,7 @@ extension Worker {
     @inline(__always)
     func locateFrame(
         _ variant: Int, _ message: borrowing Message, _ options: Delivery, _ expiry: UInt32?,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> BorrowedFrame {
         if message.original.variant == variant {
             return BorrowedFrame(
@@ -187,9 +179,7 @@ extension Worker {
     }
 
     @inline(__always)
-    private func fits(
-        _ encoding: PublishEncoding, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func fits(_ encoding: PublishEncoding, _ session: SessionHandle) -> Bool {
         encoding.totalSize <= Int(session.pointee.packetSizeMax) && encoding.isEncodable
     }
 
@@ -197,7 +187,7 @@ extension Worker {
     /// by reference.
     private func writeUnshared(
         _ message: inout Message, _ options: Delivery, _ expiry: UInt32?,
-        _ version: ProtocolVersion, _ session: UnsafeMutablePointer<Session>
+        _ version: ProtocolVersion, _ session: SessionHandle
     ) -> Bool {
         let alias = outboundAlias(message, session)
         let topic = alias.isKnown ? Self.emptyTopic : message.topic
@@ -234,9 +224,7 @@ extension Worker {
 
     /// Completes a packet whose header has been written. Whatever the socket does not take at once
     /// is sent from the message's record, which all receivers share.
-    private func writeLargePayload(
-        _ message: inout Message, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func writeLargePayload(_ message: inout Message, _ session: SessionHandle) {
         let payload = message.payload
         let connection = session.pointee.connection
         output.settle(session, shared: payload)
@@ -255,7 +243,7 @@ extension Worker {
     }
 
     @inline(__always)
-    private func recordOutput(_ session: UnsafeMutablePointer<Session>, _ count: Int) {
+    private func recordOutput(_ session: SessionHandle, _ count: Int) {
         metrics.publishesOut &+= 1
         metrics.bytesOut &+= UInt64(count)
         if session.pointee.flags.contains(.metersOutput) { meterOutput(count, session) }
@@ -263,7 +251,7 @@ extension Worker {
     }
 
     @inline(__always)
-    func checkOutput(_ session: UnsafeMutablePointer<Session>) {
+    func checkOutput(_ session: SessionHandle) {
         if !session.pointee.flags.contains(.outputFull),
             output.isAbove(WorkerLimits.outputHighWatermark, session)
         {
@@ -272,7 +260,7 @@ extension Worker {
     }
 
     private func outboundAlias(
-        _ message: borrowing Message, _ session: UnsafeMutablePointer<Session>
+        _ message: borrowing Message, _ session: SessionHandle
     ) -> OutboundAliases.Choice {
         guard session.pointee.flags.contains(.hasAliases), let cold = session.pointee.cold else {
             return .none
@@ -284,35 +272,32 @@ extension Worker {
 
     /// Appends a message to a transient session's queue. If the queue is full, applies the tenant's
     /// slow consumer policy.
-    private func enqueue(
-        _ message: inout Message, _ options: Delivery,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func enqueue(_ message: inout Message, _ options: Delivery, _ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant]
         let record = message.record()
         let policy = settings.pointee.settings.slowConsumerPolicy
+        let queue = tenants.queuePolicy(session.pointee.tenant)
         let isQoS0 = options.qos == .atMostOnce
         if isQoS0
-            ? isFullForQoS0(session, adding: record.count)
-            : !acceptsQueued(session, adding: record.count)
+            ? queue.isFullForQoS0(session, adding: record.count)
+            : !queue.accepts(session, adding: record.count)
         {
             switch isQoS0 && policy.slowsPublishers ? .dropNewest : policy {
             case .dropNewest:
-                recordOverflow(session, index, isOldest: false)
+                recordOverflow(session, isOldest: false)
                 drop(.overflow, message, session)
                 return
             case .dropOldest:
-                dropOldest(session, index, adding: record.count)
-                guard !isQueueFull(session, adding: record.count) else {
-                    recordOverflow(session, index, isOldest: false)
+                dropOldest(session, adding: record.count)
+                guard !queue.isFull(session, adding: record.count) else {
+                    recordOverflow(session, isOldest: false)
                     drop(.overflow, message, session)
                     return
                 }
             case .disconnect, .backpressure, .hold:
-                recordOverflow(session, index, isOldest: false)
+                recordOverflow(session, isOldest: false)
                 drop(.overflow, message, session)
-                // Disconnect later, because the caller is iterating over the receivers.
-                slowConsumers.append(ref(session, index))
+                cleanBackpressure.disconnectLater(session.ref)
                 return
             }
         }
@@ -323,30 +308,19 @@ extension Worker {
                 record: record, qos: options.qos, retain: options.retain,
                 subscriptionIDs: options.subscriptionIDs.copied()))
         metrics.queued &+= 1
-        if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session, index) }
-    }
-
-    /// QoS 0 cannot apply backpressure to its publisher, so it is dropped at the queue size at
-    /// which QoS 1 and 2 start to apply backpressure.
-    private func isFullForQoS0(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
-        let tenant = tenants[session.pointee.tenant]
-        return isQueueFull(session, adding: size)
-            || tenant.pointee.settings.slowConsumerPolicy.slowsPublishers
-                && session.pointee.windows.queue.byteCount
-                    > tenant.pointee.settings.cleanSessionBacklogBytes
+        if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session) }
     }
 
     /// Drops the oldest queued messages until a new one of `size` bytes fits. Drops none if it can
     /// never fit.
-    private func dropOldest(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, adding size: Int
-    ) {
+    private func dropOldest(_ session: SessionHandle, adding size: Int) {
         let settings = tenants[session.pointee.tenant]
         guard size <= settings.pointee.settings.sessionQueueBytesMax else { return }
-        while isQueueFull(session, adding: size), !session.pointee.windows.queue.isEmpty {
-            recordOverflow(session, index, isOldest: true)
+        let queue = tenants.queuePolicy(session.pointee.tenant)
+        while queue.isFull(session, adding: size), !session.pointee.windows.queue.isEmpty {
+            recordOverflow(session, isOldest: true)
             let oldest = session.pointee.windows.dequeue()
-            if oldest.flight != 0 { discardWaiting(oldest.flight, session) }
+            if oldest.flight != 0 { groupAcknowledgements.discardWaiting(oldest.flight, session) }
             tenants.countMemory(-oldest.record.count, session.pointee.tenant)
             let message = Message(
                 record: oldest.record.bytes, tenant: session.pointee.tenant, block: oldest.record)
@@ -355,24 +329,14 @@ extension Worker {
         }
     }
 
-    func isQueueFull(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
-        let settings = tenants[session.pointee.tenant]
-        return session.pointee.windows.queue.count
-            >= settings.pointee.settings.sessionQueueMessagesMax
-            || session.pointee.windows.queue.byteCount + size
-                > settings.pointee.settings.sessionQueueBytesMax
-    }
-
     /// Sends a message taken from the queue. The send window and the socket must have room.
-    func deliverQueued(
-        _ queued: QueuedMessage, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func deliverQueued(_ queued: QueuedMessage, _ session: SessionHandle) {
         var message = Message(
             record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
         var options = Delivery(
             qos: queued.qos, retain: queued.retain, subscriptionIDs: queued.subscriptionIDs)
-        guard permitsDelivery(message, queued.qos, session, index) else {
-            if queued.flight != 0 { discardWaiting(queued.flight, session) }
+        guard permitsDelivery(message, queued.qos, session) else {
+            if queued.flight != 0 { groupAcknowledgements.discardWaiting(queued.flight, session) }
             return
         }
         if queued.flight != 0, let share = session.pointee.cold?.share,
@@ -393,8 +357,7 @@ extension Worker {
     /// The only way to drop a message that is addressed to a client. Counts the drop by tenant and
     /// reason, and emits an event if a sink wants it.
     func drop(
-        _ reason: DropReason, _ message: borrowing Message,
-        _ session: UnsafeMutablePointer<Session>,
+        _ reason: DropReason, _ message: borrowing Message, _ session: SessionHandle,
         because cause: @autoclosure () -> EventCause? = nil
     ) {
         let name = message.topicName
@@ -425,9 +388,7 @@ extension Worker {
         }
     }
 
-    func dropOversize(
-        _ message: borrowing Message, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func dropOversize(_ message: borrowing Message, _ session: SessionHandle) {
         let size = message.payload.count
         report(.oversizePacketDropped, session) {
             .packet(.oversizePacketDropped(packetType: "PUBLISH", size: size))

@@ -17,12 +17,12 @@ extension Worker {
             if case .outbox(let task) = origin { outboxFannedOut(task) }
             return
         }
-        var groups = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
-        if case .outbox = origin { groups.waits = true }
+        var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
+        if case .outbox = origin { progress.waits = true }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
-        if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, groups) {
+        if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
             var receivers = StoredReceivers(
@@ -34,29 +34,31 @@ extension Worker {
             while let receiver = receivers.next() { list.append(receiver) }
             limitFanOut(&list, message)
             metrics.storedOut &+= UInt64(list.count)
-            store(&message, list, source(of: origin), &groups)
+            store(&message, list, origin.outboxSource, &progress)
             if list.count <= WorkerLimits.keptReceiversMax {
                 list.removeAll(keepingCapacity: true)
                 receiverList = list
             }
         }
-        for address in plan.addresses { send(&message, plan, to: address, &groups) }
+        for address in plan.addresses { send(&message, plan, to: address, &progress) }
         if !plan.ownTokens.isEmpty, isNew(origin),
-            deliverLocal(&message, plan.ownTokens) == .later, groups.waits
+            deliverLocal(&message, plan.ownTokens) == .later, progress.waits
         {
-            endNewestFanOut(.publish(track(&groups)))
+            endNewestFanOut(.publish(track(&progress)))
         }
         if !plan.groups.isEmpty {
             for index in 0..<servedGroups(plan.groups.count, message) {
-                share(&message, plan, index, origin, &groups)
+                share(&message, plan, index, origin, &progress)
             }
         }
-        if let delayed = takeDelayedAcknowledgement() { seal(delayed, .publish(track(&groups))) }
-        if groups.tracker == nil { finish(origin, .success) }
+        if let delayed = cleanBackpressure.takeCurrent() {
+            cleanBackpressure.seal(delayed, .publish(track(&progress)))
+        }
+        if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
             // The groups' inboxes may be in different ranges, and one client may be a member of
             // several groups.
-            task.holdsLane = groups.tracker != nil && plan.hasSeveralUnorderedGroups
+            task.holdsLane = progress.tracker != nil && plan.hasSeveralUnorderedGroups
             if !task.holdsLane { outboxFannedOut(task) }
         }
     }
@@ -117,7 +119,7 @@ extension Worker {
         var copied = 0
         var copiedBytes = 0
         for subscriber in subscribers {
-            let session = sessions[pointer: subscriber.session]
+            let session = sessions[subscriber.session]
             let options = SubscriptionOptions(rawValue: subscriber.options)
             let qos = min(message.qos, options.maximumQoS)
             guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
@@ -155,7 +157,7 @@ extension Worker {
     private func deliver(_ message: inout Message, to subscriber: Subscriber) {
         let options = SubscriptionOptions(rawValue: subscriber.options)
         if options.noLocal,
-            sessions[pointer: subscriber.session].pointee.publisherHash == message.publisherHash
+            sessions[subscriber.session].pointee.publisherHash == message.publisherHash
         {
             return
         }
@@ -163,7 +165,7 @@ extension Worker {
             qos: min(message.qos, options.maximumQoS),
             retain: options.retainAsPublished && message.retain,
             subscriptionIDs: SubscriptionIDs(one: subscriber.subscriptionID))
-        deliver(&message, delivery, to: subscriber.session)
+        deliver(&message, delivery, to: sessions[subscriber.session])
     }
 
     /// Delivers a message that matches several filters. A session that subscribes to more than one
@@ -175,7 +177,7 @@ extension Worker {
         merging.begin()
         for token in tokens {
             for subscriber in filters.subscribers(FilterToken(token)) {
-                let session = sessions[pointer: subscriber.session]
+                let session = sessions[subscriber.session]
                 let options = SubscriptionOptions(rawValue: subscriber.options)
                 if options.noLocal, session.pointee.publisherHash == message.publisherHash {
                     continue
@@ -196,7 +198,7 @@ extension Worker {
                 qos: min(message.qos, entry.maximumQoS),
                 retain: entry.retainAsPublished && message.retain,
                 subscriptionIDs: merging.subscriptionIDs(entry))
-            deliver(&message, delivery, to: entry.session)
+            deliver(&message, delivery, to: sessions[entry.session])
             delivery.subscriptionIDs.free()
         }
         return .now
@@ -210,7 +212,7 @@ extension Worker {
     /// ```
     private func send(
         _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
-        _ groups: inout FanOutProgress
+        _ progress: inout FanOutProgress
     ) {
         if cluster.isLost(address.address.node) { return }
         let tokens = plan.otherTokens
@@ -222,23 +224,24 @@ extension Worker {
             // it and is deduplicated by it.
             sendTokens(
                 &message, UnsafeBufferPointer(rebasing: tokens[first..<next]), to: address.address,
-                isFirst: first == Int(address.firstToken), &groups)
+                isFirst: first == Int(address.firstToken), &progress)
             first = next
         }
     }
 
     private func sendTokens(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress,
-        isFirst: Bool, _ groups: inout FanOutProgress
+        isFirst: Bool, _ progress: inout FanOutProgress
     ) {
-        if !groups.waits, isCrowded(address) {
+        if !progress.waits, isCrowded(address) {
             dropBeforeReceivers(.mailboxFull, message, tokens.count)
             return
         }
         var source: OutboxSource?
-        if isFirst, case .outbox(let task) = groups.origin { source = task.source }
-        sendDelivery(tokens, to: address, flags: source == nil ? [] : .hasSource, count: 1, &groups)
-        {
+        if isFirst, case .outbox(let task) = progress.origin { source = task.source }
+        sendDelivery(
+            tokens, to: address, flags: source == nil ? [] : .hasSource, count: 1, &progress
+        ) {
             source?.encode(into: &$0)
             message.appendRecord(into: &$0)
         }
@@ -250,7 +253,7 @@ extension Worker {
     func sendDelivery(
         _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress, flags: DeliveryFlags,
         count: Int,
-        _ groups: inout FanOutProgress, returning message: GroupReturn? = nil,
+        _ progress: inout FanOutProgress, returning message: GroupReturn? = nil,
         _ write: (inout ByteWriter) -> Void
     ) {
         metrics.deliveriesSent &+= UInt64(count)
@@ -258,16 +261,16 @@ extension Worker {
         let start = block.bytes.count
         block.bytes.append(bigEndian: UInt32(0))
         block.bytes.append(MessageKind.delivery.rawValue)
-        block.bytes.append((groups.waits ? flags.union(.acknowledge) : flags).rawValue)
+        block.bytes.append((progress.waits ? flags.union(.acknowledge) : flags).rawValue)
         block.bytes.append(bigEndian: UInt16(truncatingIfNeeded: tokens.count))
         for token in tokens { block.bytes.append(bigEndian: token) }
         write(&block.bytes)
         block.bytes.patch(bigEndian: UInt32(block.bytes.count - start - 4), at: start)
-        guard groups.waits else { return }
+        guard progress.waits else { return }
         if let message {
-            awaited.append(track(&groups), to: address, returning: message)
+            awaited.append(track(&progress), to: address, returning: message)
         } else {
-            awaited.append(track(&groups, count), to: address, count)
+            awaited.append(track(&progress, count), to: address, count)
         }
     }
 
@@ -369,8 +372,8 @@ extension Worker {
     func acknowledgeDelivery(_ verdict: FanOutVerdict, to sender: WorkerAddress) {
         if verdict == .later {
             endNewestFanOut(deferResponse(to: sender))
-        } else if let delayed = takeDelayedAcknowledgement() {
-            seal(delayed, deferResponse(to: sender))
+        } else if let delayed = cleanBackpressure.takeCurrent() {
+            cleanBackpressure.seal(delayed, deferResponse(to: sender))
         } else {
             awaited.countReceived(from: sender)
         }
@@ -414,13 +417,13 @@ extension Worker {
 
     /// Makes the publish wait for `count` more responses from a receiver group. Creates the tracker
     /// on first use.
-    func track(_ groups: inout FanOutProgress, _ count: Int = 1) -> TrackerRef {
-        if let tracker = groups.tracker {
+    func track(_ progress: inout FanOutProgress, _ count: Int = 1) -> TrackerRef {
+        if let tracker = progress.tracker {
             trackers.addLegs(count, to: tracker)
             return tracker
         }
-        let tracker = trackers.open(groups.origin, legs: count)
-        groups.tracker = tracker
+        let tracker = trackers.open(progress.origin, legs: count)
+        progress.tracker = tracker
         return tracker
     }
 
@@ -431,7 +434,7 @@ extension Worker {
     /// Records that a receiver group failed to store the message. The publish must not be
     /// acknowledged as successful.
     func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
-        trackers.recordSocketFailure(outcome, of: tracker)
+        trackers.recordLegFailure(outcome, of: tracker)
         fanOutLegDone(tracker)
     }
 }

@@ -109,10 +109,10 @@ extension Worker {
     /// Pauses the publisher whose packets are being read, because it is far ahead of its receivers.
     private func pauseCurrentPublisher(_ lane: FanOutQueue) {
         guard let reading = input.reading else { return }
-        let session = sessions[pointer: reading]
+        let session = sessions[reading]
         guard session.pointee.phase == .live else { return }
         pauseInput(session, for: .openPublishes)
-        let publisher = ref(session, reading)
+        let publisher = session.ref
         if !lane.held.contains(publisher) { lane.held.append(publisher) }
     }
 
@@ -159,13 +159,17 @@ extension Worker {
         fanOuts.finished(done, of: lane)
         if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {
-            if let delayed = task.delayed { seal(delayed, task.end) } else { endFanOut(task.end) }
+            if let delayed = task.delayed {
+                cleanBackpressure.seal(delayed, task.end)
+            } else {
+                endFanOut(task.end)
+            }
         }
         guard lane.tasks.count < WorkerLimits.fanOutAheadMax else { return }
         let held = lane.held
         lane.held = []
         for publisher in held {
-            withSession(publisher) { session, _ in resumeInput(session, from: .openPublishes) }
+            withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
         }
     }
 
@@ -181,16 +185,17 @@ extension Worker {
     private func deliverSlice(_ task: FanOutTask, _ range: Range<Int>) {
         var message = Message(
             record: task.record.bytes, tenant: task.tenant, block: task.record)
-        swap(&backpressure.current, &task.delayed)
-        defer { swap(&backpressure.current, &task.delayed) }
+        cleanBackpressure.swapCurrent(with: &task.delayed)
+        defer { cleanBackpressure.swapCurrent(with: &task.delayed) }
         frames.removeAll()
         isFanOut = true
         let receivers = task.receivers
         let mayHaveLeft = receivers.unsubscriptions != unsubscriptions
         var start = range.lowerBound
         for position in range {
-            let isHere = isStillSubscribed(position, receivers, mayHaveLeft)
-            let identifiers = isHere ? identifiers(position, receivers) : nil
+            let isHere = receivers.isStillSubscribed(
+                at: position, mayHaveLeft: mayHaveLeft, sessions, filters)
+            let identifiers = isHere ? receivers.identifiers(at: position) : nil
             if isHere, identifiers == nil { continue }
             deliverAll(&message, receivers.subscribers(start..<position))
             start = position + 1
@@ -200,10 +205,6 @@ extension Worker {
         isFanOut = false
     }
 
-    private func identifiers(_ position: Int, _ receivers: FanOutReceivers) -> SubscriptionIDs? {
-        receivers.manyIdentifiers.isEmpty ? nil : receivers.manyIdentifiers[position]
-    }
-
     private func deliver(
         _ message: inout Message, _ subscriber: Subscriber, _ identifiers: SubscriptionIDs
     ) {
@@ -211,22 +212,7 @@ extension Worker {
         let delivery = Delivery(
             qos: min(message.qos, options.maximumQoS),
             retain: options.retainAsPublished && message.retain, subscriptionIDs: identifiers)
-        deliver(&message, delivery, to: subscriber.session)
-    }
-
-    /// Whether the receiver is still the same session and is still subscribed.
-    private func isStillSubscribed(
-        _ position: Int, _ receivers: FanOutReceivers, _ mayHaveLeft: Bool
-    ) -> Bool {
-        let (subscriber, generation) = receivers[position]
-        guard sessions.generation(at: subscriber.session) == generation else { return false }
-        guard mayHaveLeft else { return true }
-        return receivers.tokens.contains { value in
-            let token = FilterToken(value)
-            return filters.filter(slot: token.slot) != nil
-                && filters.token(slot: token.slot) == token
-                && filters.subscriber(session: subscriber.session, slot: token.slot) != nil
-        }
+        deliver(&message, delivery, to: sessions[subscriber.session])
     }
 
     // MARK: Between workers
@@ -244,8 +230,7 @@ extension Worker {
         if let count = awaited.takeReceived(from: sender) {
             sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
         }
-        nextFanOut &+= 1
-        let number = nextFanOut
+        let number = deferred.nextNumber()
         sendBuffer.send(.deliveryDeferred, to: sender) { $0.append(bigEndian: number) }
         return .worker(sender, number: number)
     }
@@ -258,8 +243,7 @@ extension Worker {
         }
         let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
-            deferred[DeferredDelivery(address: sender, number: number)] = LostDelivery(
-                tracker: tracker, message: message)
+            deferred.add(LostDelivery(tracker: tracker, message: message), at: sender, number)
         }
     }
 
@@ -269,8 +253,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        let key = DeferredDelivery(address: sender, number: number)
-        if let delivery = deferred.removeValue(forKey: key) { fanOutLegDone(delivery.tracker) }
+        if let delivery = deferred.remove(at: sender, number) { fanOutLegDone(delivery.tracker) }
     }
 }
 
@@ -282,10 +265,4 @@ enum FanOutVerdict {
     case later
     /// The message was dropped because the fan-out queues are full.
     case dropped
-}
-
-/// A delivery that another worker acknowledges by number, out of order.
-struct DeferredDelivery: Hashable {
-    var address: WorkerAddress
-    var number: UInt32
 }

@@ -11,10 +11,10 @@ extension AdminHandler {
         switch request {
         case .check(let check):
             guard let token = check.token else {
-                return finish(.findings(worker.findings(check, nil)))
+                return finish(.findings(findings(check, nil)))
             }
             withConnection(AdminConnectionName(session: check.name, token: token), ticket) {
-                session, _ in finish(.findings(worker.findings(check, session)))
+                session in finish(.findings(findings(check, session)))
             }
         case .drops(let name, let topic, let publisher):
             let drops = worker.events.history.drops(
@@ -28,5 +28,13 @@ extension AdminHandler {
         case .readTrace(let name): finish(worker.output.tracer?.read(name) ?? .noTrace)
         case .stopTrace(let name): finish(worker.output.tracer?.stop(name) ?? .noTrace)
         }
+    }
+
+    private func findings(_ check: DeliveryCheck, _ session: SessionHandle?) -> [Finding] {
+        DeliveryForecast(
+            check: check, settings: worker.tenants.settings(for: check.name.tenant),
+            nodeLoad: worker.nodeLoad, isLoopLate: worker.overload.isLate(at: worker.now),
+            unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0
+        ).findings(session)
     }
 }

@@ -66,8 +66,8 @@ package struct EventReporter: ~Copyable {
 
     /// Adds one dropped message to the session's total for this turn.
     mutating func recordOverflow(_ session: SessionRef, _ cold: SessionColdState, isOldest: Bool) {
-        if cold.overflow.count == 0 { overflowing.append(session) }
-        cold.overflow = (cold.overflow.count + 1, isOldest)
+        if cold.overflow.isEmpty { overflowing.append(session) }
+        cold.overflow.add(isOldest: isOldest)
     }
 
     mutating func takeOverflowing() -> [SessionRef] {

@@ -11,17 +11,13 @@ extension Worker {
 
     /// Records that a message was written to its receiver.
     @inline(__always)
-    func recordPushed(
-        _ message: borrowing Message, _ options: Delivery,
-        _ session: UnsafeMutablePointer<Session>
-    ) {
+    func recordPushed(_ message: borrowing Message, _ options: Delivery, _ session: SessionHandle) {
         events.count(options.qos.pushed, session.pointee.tenant)
         if tenants.isAnyDebugged { describePush(message, options, session) }
     }
 
     private func describePush(
-        _ message: borrowing Message, _ options: Delivery,
-        _ session: UnsafeMutablePointer<Session>
+        _ message: borrowing Message, _ options: Delivery, _ session: SessionHandle
     ) {
         let topic = message.topicText
         let filter = matchedFilter(message.topicName, session)
@@ -45,9 +41,7 @@ extension Worker {
     }
 
     /// Builds the record of an event that has already been counted.
-    private func describe(
-        _ kind: EventKind, _ session: UnsafeMutablePointer<Session>, _ event: () -> Event
-    ) {
+    private func describe(_ kind: EventKind, _ session: SessionHandle, _ event: () -> Event) {
         events.describe(kind, debugMode: tenants.isDebugged(session.pointee.tenant)) {
             record(session, event)
         }
@@ -64,8 +58,7 @@ extension Worker {
 
     /// Records that the client has confirmed or rejected a QoS 1 or 2 message.
     func recordConfirmed(
-        _ type: PacketType, _ packetID: UInt16, isRefused: Bool,
-        _ session: UnsafeMutablePointer<Session>
+        _ type: PacketType, _ packetID: UInt16, isRefused: Bool, _ session: SessionHandle
     ) {
         let kind: EventKind = type == .puback ? .qos1Confirmed : .qos2Confirmed
         events.count(kind, session.pointee.tenant)
@@ -79,7 +72,7 @@ extension Worker {
     }
 
     /// Records that a PUBREC was received.
-    func recordPubrec(_ packetID: UInt16, _ session: UnsafeMutablePointer<Session>) {
+    func recordPubrec(_ packetID: UInt16, _ session: SessionHandle) {
         events.count(.qos2Received, session.pointee.tenant)
         guard tenants.isAnyDebugged else { return }
         describe(.qos2Received, session) { .push(.qos2Received(packetID: Int(packetID))) }
@@ -132,9 +125,7 @@ extension Worker {
 
     /// Records that a negative PUBACK or PUBREC was sent.
     @inline(never)
-    private func recordRefused(
-        _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func recordRefused(_ entry: InboundWindow.Entry, _ session: SessionHandle) {
         let code = entry.reasonCode
         // `refusePublish` has already logged these codes, together with the topic.
         let isLogged = [.notAuthorized, .topicNameInvalid, .payloadFormatInvalid].contains(code)
@@ -149,8 +140,7 @@ extension Worker {
     /// Remembers the topic and size of a publish until it is acknowledged. Applies only to tenants
     /// in debug mode. The receive maximum bounds the number of entries.
     func recordOpened(
-        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>
+        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ session: SessionHandle
     ) {
         guard tenants.isDebugged(session.pointee.tenant) else { return }
         coldState(session).openPublishes[packet.packetID] = (
@@ -161,18 +151,13 @@ extension Worker {
 
     /// Records that a PUBACK or PUBREC was sent.
     @inline(__always)
-    func recordAcknowledged(
-        _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
-    ) {
-        events.count(
-            entry.qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant)
+    func recordAcknowledged(_ entry: InboundWindow.Entry, _ session: SessionHandle) {
+        events.count(entry.qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant)
         if entry.reasonCode.isFailure { recordRefused(entry, session) }
         if tenants.isAnyDebugged { describeAcknowledged(entry, session) }
     }
 
-    private func describeAcknowledged(
-        _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func describeAcknowledged(_ entry: InboundWindow.Entry, _ session: SessionHandle) {
         let publish = session.pointee.cold?.openPublishes.removeValue(forKey: entry.packetID)
         let packetID = Int(entry.packetID)
         let topic = publish?.topic ?? ""
@@ -191,9 +176,7 @@ extension Worker {
     /// Returns one of the receiver's filters that matches the topic, as the client subscribed to
     /// it. Returns an empty string if only the inbox knows the filters. This is a linear search, so
     /// call it only for events that a sink wants.
-    func matchedFilter(
-        _ topic: UnsafeRawBufferPointer, _ session: UnsafeMutablePointer<Session>
-    ) -> String {
+    func matchedFilter(_ topic: UnsafeRawBufferPointer, _ session: SessionHandle) -> String {
         let slots = session.pointee.filters.page(from: 0, limit: WorkerLimits.namedFiltersMax)
         for slot in slots {
             guard let whole = filters.filter(slot: slot).map({ [UInt8]($0.filter) }) else {
@@ -209,16 +192,16 @@ extension Worker {
 
     // MARK: Session life cycle
 
-    func recordSessionStart(_ session: UnsafeMutablePointer<Session>) {
+    func recordSessionStart(_ session: SessionHandle) {
         let isStored = session.pointee.windows.isStored
         report(.mqttSessionStart, session) {
-            .session(.sessionStart(sessionID: sessionID(session), isStored: isStored))
+            .session(.sessionStart(sessionID: session.pointee.eventID, isStored: isStored))
         }
     }
 
     /// Called when an established connection ends. Counts and reports everything that is lost with
     /// it.
-    func recordSessionEnd(_ session: UnsafeMutablePointer<Session>) {
+    func recordSessionEnd(_ session: SessionHandle) {
         dropAcknowledgements(session)
         guard !session.pointee.windows.isStored else { return }
         while !session.pointee.windows.queue.isEmpty {
@@ -235,12 +218,12 @@ extension Worker {
         }
         reportUnconfirmed(session)
         report(.mqttSessionStop, session) {
-            .session(.sessionStop(sessionID: sessionID(session), isStored: false))
+            .session(.sessionStop(sessionID: session.pointee.eventID, isStored: false))
         }
     }
 
     /// Reports the client's publishes whose PUBACK or PUBREC will never be sent.
-    private func dropAcknowledgements(_ session: UnsafeMutablePointer<Session>) {
+    private func dropAcknowledgements(_ session: SessionHandle) {
         for position in 0..<session.pointee.windows.inbound.waitingCount {
             let entry = session.pointee.windows.inbound.waiting(at: position)
             let packetID = Int(entry.packetID)
@@ -259,7 +242,7 @@ extension Worker {
 
     /// Reports the messages that were sent to a transient session and whose receipt will never be
     /// confirmed.
-    private func reportUnconfirmed(_ session: UnsafeMutablePointer<Session>) {
+    private func reportUnconfirmed(_ session: SessionHandle) {
         let open = session.pointee.windows.outbound.base..<session.pointee.windows.outbound.next
         // A client that sent a normal DISCONNECT has chosen to abandon these messages.
         let isRoutine = session.pointee.flags.contains(.willDiscarded)
@@ -286,7 +269,7 @@ extension Worker {
     // MARK: Slow clients
 
     /// Reports a slow consumer. The report is not repeated until the client has caught up.
-    func reportSlowConsumer(_ session: UnsafeMutablePointer<Session>) {
+    func reportSlowConsumer(_ session: SessionHandle) {
         guard !session.pointee.flags.contains(.slow) else { return }
         session.pointee.flags.insert(.slow)
         let count = session.pointee.windows.queue.count
@@ -298,20 +281,17 @@ extension Worker {
 
     /// Counts one message dropped because of a full queue. The total is reported at the end of the
     /// turn.
-    func recordOverflow(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, isOldest: Bool
-    ) {
+    func recordOverflow(_ session: SessionHandle, isOldest: Bool) {
         reportSlowConsumer(session)
-        events.recordOverflow(ref(session, index), coldState(session), isOldest: isOldest)
+        events.recordOverflow(session.ref, coldState(session), isOldest: isOldest)
     }
 
     func reportOverflows() {
         guard events.hasOverflows else { return }
         for ref in events.takeOverflowing() {
-            withSession(ref) { session, _ in
+            withSession(ref) { session in
                 guard let cold = session.pointee.cold else { return }
-                let (count, isOldest) = cold.overflow
-                cold.overflow = (0, false)
+                let (count, isOldest) = cold.overflow.take()
                 // `drop` has already logged each of these messages.
                 report(.overflowed, session, isRoutine: true) {
                     .session(.overflowed(isOldest: isOldest, dropCount: count))
@@ -321,7 +301,7 @@ extension Worker {
     }
 
     /// Records that the client's socket accepts no more output for now.
-    func recordStalled(_ session: UnsafeMutablePointer<Session>) {
+    func recordStalled(_ session: SessionHandle) {
         session.pointee.flags.insert(.outputFull)
         let bytes = output.unsentCount(session)
         let excess = bytes - WorkerLimits.outputHighWatermark
@@ -334,18 +314,10 @@ extension Worker {
         }
     }
 
-    /// Extra bytes allowed above the usual output limits, so that one large message does not make a
-    /// client a slow consumer.
-    func outputAllowance(_ session: UnsafeMutablePointer<Session>) -> Int {
-        Int(session.pointee.cold?.outputAllowance ?? 0)
-    }
-
     // MARK: Routes
 
     /// Reports the outcome of one filter of a SUBSCRIBE or UNSUBSCRIBE.
-    func reportRoute(
-        _ task: SubscribeTask, _ position: Int, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func reportRoute(_ task: SubscribeTask, _ position: Int, _ session: SessionHandle) {
         let entry = task.entries[position]
         let filter = String(decoding: entry.filter, as: UTF8.self)
         let receiver = String(decoding: session.pointee.clientID, as: UTF8.self)

@@ -24,15 +24,13 @@ extension Worker {
         return event
     }
 
-    private func raise(_ detail: PlatformEvent.Detail, _ session: UnsafeMutablePointer<Session>) {
+    private func raise(_ detail: PlatformEvent.Detail, _ session: SessionHandle) {
         var event = platformEvent(session.pointee.tenant, subject(of: session), detail)
         event.connection = session.pointee.ownerEpoch.rawValue
         events.platform.append(event)
     }
 
-    func raiseConnected(
-        _ session: UnsafeMutablePointer<Session>, cleanStart: Bool, sessionPresent: Bool
-    ) {
+    func raiseConnected(_ session: SessionHandle, cleanStart: Bool, sessionPresent: Bool) {
         guard isWanted(.connected, session.pointee.tenant) else { return }
         let values = PlatformEvent.Connection(
             protocolVersion: Int(session.pointee.windows.version.rawValue),
@@ -43,7 +41,7 @@ extension Worker {
 
     /// Call before the session leaves its phase. A refused connection raises no event.
     func raiseDisconnected(
-        _ session: UnsafeMutablePointer<Session>, _ event: Event, because cause: EventCause? = nil
+        _ session: SessionHandle, _ event: Event, because cause: EventCause? = nil
     ) {
         guard session.pointee.phase == .live, isWanted(.disconnected, session.pointee.tenant)
         else { return }
@@ -51,7 +49,7 @@ extension Worker {
     }
 
     /// Raises one event for the filters that a SUBSCRIBE or UNSUBSCRIBE has changed.
-    func raiseSubscriptionChange(_ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
+    func raiseSubscriptionChange(_ task: SubscribeTask, _ session: SessionHandle) {
         guard isWanted(task.isSubscribe ? .subscribed : .unsubscribed, session.pointee.tenant)
         else { return }
         let changed = task.entries.filter {

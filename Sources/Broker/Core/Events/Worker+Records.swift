@@ -10,7 +10,7 @@ extension Worker {
     /// Counts an event of a session, and builds its record if a sink wants it.
     @inline(__always)
     func report(
-        _ kind: EventKind, _ session: UnsafeMutablePointer<Session>,
+        _ kind: EventKind, _ session: SessionHandle,
         because cause: @autoclosure () -> EventCause? = nil, isRoutine: Bool = false,
         _ event: () -> Event
     ) {
@@ -24,16 +24,16 @@ extension Worker {
     }
 
     func record(
-        _ session: UnsafeMutablePointer<Session>, because cause: EventCause? = nil,
-        _ event: () -> Event
+        _ session: SessionHandle, because cause: EventCause? = nil, _ event: () -> Event
     ) -> EventRecord {
         let slot = session.pointee.tenant
         var tenant = Int(slot.index) < tenants.count ? tenants[slot].pointee.name.text : ""
         var subject = subject(of: session)
         // Before a client is admitted, only the unverified names from its CONNECT are known.
         if subject.clientID.isEmpty, let cold = session.pointee.cold {
-            subject.clientID = String(decoding: cold.connect?.clientID ?? [], as: UTF8.self)
-            subject.user = String(decoding: cold.connect?.username ?? [], as: UTF8.self)
+            subject.clientID = String(
+                decoding: cold.handshake.packet?.clientID ?? [], as: UTF8.self)
+            subject.user = String(decoding: cold.handshake.packet?.username ?? [], as: UTF8.self)
             tenant = cold.peer?.tenant?.text ?? tenant
         }
         var record = EventRecord(
@@ -42,7 +42,7 @@ extension Worker {
         return record
     }
 
-    func subject(of session: UnsafeMutablePointer<Session>) -> EventSubject {
+    func subject(of session: SessionHandle) -> EventSubject {
         var subject = EventSubject(
             user: String(decoding: session.pointee.principal, as: UTF8.self),
             clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
@@ -57,7 +57,7 @@ extension Worker {
         because cause: EventCause? = nil, _ event: () -> Event
     ) -> EventRecord {
         if let reading = input.reading, !clientID.isEmpty {
-            let session = sessions[pointer: reading]
+            let session = sessions[reading]
             if session.pointee.tenant == tenant, session.pointee.clientID == clientID {
                 return record(session, because: cause, event)
             }
@@ -71,12 +71,6 @@ extension Worker {
             event: event())
         record.cause = cause
         return record
-    }
-
-    /// The identifier of a session in events: `user/clientID`.
-    func sessionID(_ session: UnsafeMutablePointer<Session>) -> String {
-        String(decoding: session.pointee.principal, as: UTF8.self) + "/"
-            + String(decoding: session.pointee.clientID, as: UTF8.self)
     }
 
     /// Returns this turn's events, each with its cause and the values of the options that the cause

@@ -37,7 +37,7 @@ struct TrafficCounters: ~Copyable {
     private(set) var byListener = CounterRow()
 
     @inline(__always)
-    mutating func count(_ bytes: Int, _ session: UnsafeMutablePointer<Session>) {
+    mutating func count(_ bytes: Int, _ session: SessionHandle) {
         byTenant.add(bytes, at: Int(session.pointee.tenant.index))
         byListener.add(bytes, at: Int(session.pointee.listener))
     }

@@ -12,7 +12,7 @@ extension Worker {
     /// subscription, redeliveries and the backlog of a client that was offline are left out.
     @inline(__always)
     func recordDeliveryLatency(
-        _ message: borrowing Message, _ options: Delivery, _ session: UnsafeMutablePointer<Session>
+        _ message: borrowing Message, _ options: Delivery, _ session: SessionHandle
     ) {
         guard message.publishedAt < messageTime else { return }
         let isRetained = options.isReplay || options.retain && message.retainVersion == 0

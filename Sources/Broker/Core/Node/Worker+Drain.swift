@@ -32,46 +32,46 @@ extension Worker {
 
     /// Returns the Server Reference for redirecting a client. Returns nil if the client does not
     /// use MQTT 5.0 or no other node advertises an address.
-    private func serverReference(for session: UnsafeMutablePointer<Session>, turn: Int) -> String? {
+    private func serverReference(for session: SessionHandle, turn: Int) -> String? {
         let reference = draining.serverReference(turn: turn, now: now, findServers: otherServers)
         return session.pointee.windows.version == .v5 ? reference : nil
     }
 
     /// Rejects or redirects a CONNECT while the node is out of service.
-    func turnAway(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func turnAway(_ session: SessionHandle) {
         let reason = "the node is drained"
         // Do not rotate by session index: successive rejected clients reuse the same index.
         let turn = Int(metrics.connectsShed & 0xFFFF)
         guard let reference = serverReference(for: session, turn: turn) else {
-            return rejectAtAdmission(.serverUnavailable, EventCause(reason), session, index)
+            return rejectAtAdmission(.serverUnavailable, EventCause(reason), session)
         }
         metrics.connectsShed &+= 1
         writeConnack(
             session, .v5, .useAnotherServer, reason: reason, serverReference: Array(reference.utf8))
-        end(
-            session, index,
+        closeConnection(
+            session,
             .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)))
     }
 
     /// Closes as many connections as the drain rate currently allows.
     func drainSome() {
         while let index = draining.nextSession(in: sessions, overload, now: now) {
-            disconnectForDrain(sessions[pointer: index], index)
+            disconnectForDrain(sessions[index])
         }
     }
 
     /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
     /// [MQTT5 4.11].
-    private func disconnectForDrain(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        session.pointee.cold?.isClosedByDrain = true
+    private func disconnectForDrain(_ session: SessionHandle) {
+        session.pointee.cold?.will.recordDrain()
         guard session.pointee.phase == .live,
-            let reference = serverReference(for: session, turn: Int(index))
+            let reference = serverReference(for: session, turn: Int(session.index))
         else {
-            return disconnect(session, index, .serverShuttingDown, .disconnect(.byServer))
+            return disconnect(session, .serverShuttingDown, .disconnect(.byServer))
         }
         let isForGood = host.nodeRegistry[address.node]?.isLeaving == true
         disconnect(
-            session, index, isForGood ? .serverMoved : .useAnotherServer,
+            session, isForGood ? .serverMoved : .useAnotherServer,
             .disconnect(
                 .serverRedirected(isPermanent: isForGood, serverReference: reference)),
             serverReference: Array(reference.utf8))

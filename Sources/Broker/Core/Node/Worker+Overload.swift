@@ -55,8 +55,8 @@ extension Worker {
 
     /// Whether the message is dropped while the disk is full: the remaining space is not used for
     /// QoS 0. A message that goes only to connected sessions needs no disk space.
-    func isDroppedOnFullDisk(_ message: borrowing Message, _ groups: FanOutProgress) -> Bool {
-        message.qos == .atMostOnce && isLogged(message, groups)
+    func isDroppedOnFullDisk(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
+        message.qos == .atMostOnce && isLogged(message, progress)
     }
 
     /// Reports an event that concerns the whole node.
@@ -66,28 +66,27 @@ extension Worker {
 
     /// Returns whether a CONNECT may proceed, and rejects it otherwise. Called before any expensive
     /// work.
-    func admitConnect(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    func admitConnect(_ session: SessionHandle) -> Bool {
         if isDraining {
-            rejectAtAdmission(
-                .serverUnavailable, EventCause("the node is stopping"), session, index)
+            rejectAtAdmission(.serverUnavailable, EventCause("the node is stopping"), session)
         } else if draining.isOutOfService {
-            turnAway(session, index)
+            turnAway(session)
         } else if session.pointee.flags.contains(.tooFast) {
             rejectAtAdmission(
                 .connectionRateExceeded,
                 EventCause(
                     "the address connects too often", "listeners.NAME.connectRatePerAddress"),
-                session, index)
+                session)
         } else {
-            return passesAdmission(session, index)
+            return passesAdmission(session)
         }
         return false
     }
 
-    private func passesAdmission(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    private func passesAdmission(_ session: SessionHandle) -> Bool {
         let cause: EventCause
         switch overload.admit(
-            mayResume: session.pointee.cold?.connect?.cleanStart == false, now: now)
+            mayResume: session.pointee.cold?.handshake.packet?.cleanStart == false, now: now)
         {
         case .admitted:
             session.pointee.flags.insert(.countedInNodeLimit)
@@ -97,31 +96,26 @@ extension Worker {
         case .connectionLimit:
             cause = EventCause("the node has reached its connection limit", "limits.connections")
         }
-        rejectAtAdmission(.serverBusy, cause, session, index)
+        rejectAtAdmission(.serverBusy, cause, session)
         return false
     }
 
     /// Rejects a client without a persistent session under memory pressure. Called once it is known
     /// whether such a session exists.
-    func admitUnderMemoryPressure(
-        _ hasSession: Bool, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
         guard !hasSession, nodeLoad.pressure != .none else { return true }
-        refuseForMemory(session, index)
+        refuseForMemory(session)
         return false
     }
 
-    private func refuseForMemory(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        rejectAtAdmission(.serverBusy, .shortOfMemory, session, index)
+    private func refuseForMemory(_ session: SessionHandle) {
+        rejectAtAdmission(.serverBusy, .shortOfMemory, session)
     }
 
-    func rejectAtAdmission(
-        _ code: ReasonCode, _ cause: EventCause, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
+    func rejectAtAdmission(_ code: ReasonCode, _ cause: EventCause, _ session: SessionHandle) {
         metrics.connectsShed &+= 1
         refuseConnect(
-            session, index, code, .disconnect(.serverBusy(reason: cause.text)), reason: cause.text,
+            session, code, .disconnect(.serverBusy(reason: cause.text)), reason: cause.text,
             because: cause)
     }
 
@@ -129,8 +123,7 @@ extension Worker {
 
     /// Called while `isShedding`. Returns true if the PUBLISH was dropped or rejected.
     func shed(
-        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ session: SessionHandle
     ) -> Bool {
         if packet.qos == .atMostOnce, overload.isLate(at: now) {
             dropIncoming(.loopLate, packet, Self.name(topic), session)
@@ -139,11 +132,11 @@ extension Worker {
         switch nodeLoad.pressure {
         case .none: return false
         case .high:
-            slow(session, index)
+            slow(session)
             return false
         case .over:
-            slow(session, index)
-            refuseForMemory(packet, topic, session, index)
+            slow(session)
+            refuseForMemory(packet, topic, session)
             return true
         }
     }
@@ -153,33 +146,32 @@ extension Worker {
     }
 
     private func refuseForMemory(
-        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ session: SessionHandle
     ) {
         dropIncoming(.memoryPressure, packet, Self.name(topic), session)
         if packet.qos == .atMostOnce { return }
         guard session.pointee.windows.version == .v5 else {
-            end(
-                session, index, .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
+            closeConnection(
+                session, .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
                 because: .shortOfMemory)
             return
         }
-        guard let serial = openPublish(packet, session, index) else { return }
-        completePublish(serial, .implementationSpecificError, session, index)
+        guard let serial = openPublish(packet, session) else { return }
+        completePublish(serial, .implementationSpecificError, session)
     }
 
     /// Pauses a publisher's input until the next memory check.
-    private func slow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func slow(_ session: SessionHandle) {
         guard !session.pointee.pause.isFor(.memoryPressure) else { return }
         pauseInput(session, for: .memoryPressure)
-        overload.slow(ref(session, index), &timers, now: now)
+        overload.slow(session.ref, &timers, now: now)
     }
 
     // MARK: Under memory pressure
 
     func overloadTimerFired() {
         for publisher in overload.timerFired() {
-            withSession(publisher) { session, _ in resumeInput(session, from: .memoryPressure) }
+            withSession(publisher) { session in resumeInput(session, from: .memoryPressure) }
         }
         if overload.pressure == .over { shedSlowReaders() }
         if overload.pressure != .none { overload.armTimer(&timers, now: now) }
@@ -190,12 +182,14 @@ extension Worker {
         var left = WorkerLimits.shedPerCheck
         for index in 0..<sessions.cellCount where left > 0 {
             guard let session = sessions.session(at: index), session.pointee.phase == .live,
-                session.pointee.flags.contains(.outputFull) || hasUncheckedBacklog(session)
+                session.pointee.flags.contains(.outputFull)
+                    || tenants.queuePolicy(session.pointee.tenant).hasUncheckedBacklog(
+                        session, now: now)
             else { continue }
             left -= 1
             metrics.clientsShed &+= 1
             disconnect(
-                session, Int32(index), .serverBusy,
+                session, .serverBusy,
                 .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
                 because: .shortOfMemory)
         }

@@ -53,7 +53,7 @@ enum Operation {
     /// Proposes a command that an inbox leader on this worker wants appended to its log.
     indirect case leaderCommand(LeaderCommandMessage)
     /// A query whose response is ignored.
-    case unanswered
+    case responseIgnored
     /// Changes the limits of a persistent session's queue.
     case limits
     case retain(RetainTask)
@@ -92,6 +92,30 @@ enum PublishOrigin {
         switch self {
         case .outbox, .group: true
         case .none, .session, .batch, .admin: false
+        }
+    }
+
+    /// Identifies an outbox message, so that receivers can drop a repeat of it.
+    var outboxSource: OutboxSource? {
+        if case .outbox(let task) = self { task.source } else { nil }
+    }
+
+    /// Whether a message may be fanned out again. QoS 2 from an outbox is repeated if a range
+    /// rejects it for other receivers, or if the outbox's range gets a leader on another node
+    /// before the completion is recorded. A group's inbox deduplicates the repeat, whereas direct
+    /// delivery would pick a different member.
+    func mayRepeat(_ qos: QoS) -> Bool {
+        guard qos == .exactlyOnce, case .outbox = self else { return false }
+        return true
+    }
+
+    /// Whether the client with this ID is the publisher.
+    func isClient(_ clientID: ArraySlice<UInt8>, in sessions: borrowing LocalSessionTable) -> Bool {
+        switch self {
+        case .session(let ref, _), .batch(let ref, _, _):
+            return sessions.find(ref)?.pointee.names.clientID.elementsEqual(clientID) == true
+        case .outbox(let task): return task.publisher.clientID.elementsEqual(clientID)
+        case .none, .group, .admin: return false
         }
     }
 }
@@ -139,6 +163,15 @@ final class InsertTask {
         self.tracker = tracker
         self.tenant = tenant
         self.receivers = receivers
+    }
+
+    /// Whether a receiver is a shared group. The ID of a group's inbox begins with a zero byte.
+    func isForGroup(_ receiver: Int) -> Bool { receivers[receiver].first == 0 }
+
+    /// The drop reason for a full queue. A session's full queue is caused by its client. A group's
+    /// full inbox means that none of its members is consuming.
+    func fullReason(_ receiver: Int) -> DropReason {
+        isForGroup(receiver) ? .groupUnavailable : .overflow
     }
 }
 

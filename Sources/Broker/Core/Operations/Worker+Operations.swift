@@ -32,7 +32,7 @@ extension Worker {
 
     /// Sends a query to the range that contains `key`.
     @discardableResult
-    func ask(
+    func sendQuery(
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation, _ query: [UInt8]
     ) -> Bool {
         submit(operation) { token in
@@ -65,14 +65,14 @@ extension Worker {
         let isDone = completion.status == .done
         switch operation {
         case .claim(let ref, let name):
-            claimAnswered(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
+            handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref):
-            withSession(ref) { session, index in
+            withSession(ref) { session in
                 guard isDone, let attached = AttachResult.decode(result.array) else {
-                    attachFailed(completion, InboxResult.status(of: result.array), session, index)
+                    attachFailed(completion, InboxResult.status(of: result.array), session)
                     return
                 }
-                self.attached(attached, session, index)
+                self.attached(attached, session)
             }
         case .storedSubscription(let task, let positions, let tenant):
             storedSubscriptionDone(
@@ -80,26 +80,27 @@ extension Worker {
                 isDone ? SubscriptionResult.decode(result.array) : nil)
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
-        case .match(let batch): matchAnswered(batch, completion, result)
+        case .match(let batch): handleMatchResponse(batch, completion, result)
         case .insert(let task):
             insertDone(task, completion.status, isDone ? InsertResult(result) : nil)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
-            withSession(ref) { acknowledged(received, finished, statuses, $0, $1) }
+            withSession(ref) { acknowledged(received, finished, statuses, $0) }
         case .outboxPut(let ref, let serial):
             let put = isDone ? OutboxPutResult.decode(result.array) : nil
-            withSession(ref) { outboxPutDone(serial, put, $0, $1) }
+            withSession(ref) { outboxPutDone(serial, put, $0) }
         case .pubrel(let ref, let packetID):
-            withSession(ref) { released(packetID, isDone: isDone, $0, $1) }
+            withSession(ref) { released(packetID, isDone: isDone, $0) }
         case .outboxOutcome(let ref, let serial):
-            withSession(ref) { outcomeAnswered(serial, .decode(response: result.array), $0, $1) }
-        case .queueProgress(let delays): progressAnswered(delays, .decode(result.array))
-        case .groupProgress(let diversion): progressAnswered(diversion, .decode(result.array))
+            withSession(ref) { handleOutcomeResponse(serial, .decode(response: result.array), $0) }
+        case .queueProgress(let delays): handleProgressResponse(delays, .decode(result.array))
+        case .groupProgress(let diversion):
+            groupOrder.endQuery(of: diversion, .decode(result.array), &timers, now: now)
         case .ownQueueProgress(let ref):
-            withSession(ref) { ownQueueAnswered(.decode(result.array), $0, $1) }
+            withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
-            if !isDone { withSession(ref) { resumedReleaseFailed($0, $1) } }
+            if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .admin(let task): admin.rangeResponded(task, completion, result)
@@ -122,53 +123,50 @@ extension Worker {
             if isDone, task.isQueueFull {
                 outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
             }
-        case .detach, .limits, .unanswered: break
+        case .detach, .limits, .responseIgnored: break
         }
     }
 
-    private func claimAnswered(_ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?) {
+    private func handleClaimResponse(
+        _ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?
+    ) {
         guard let session = find(ref) else {
             // The client disconnected while it waited, so release the client id.
             if let response, response.status == .ok { release(name, response.ownerEpoch) }
             return
         }
         if let response {
-            claimed(response, session, ref.index)
+            claimed(response, session)
         } else {
-            connectFailed(session, ref.index, "claim")
+            connectFailed(session, "claim")
         }
     }
 
     private func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
         guard let page = SubscriptionsResponse.decode(result.array) else { return }
-        withSession(ref) { session, index in
-            restoreMemberships(
-                page.subscriptions, skip: skip, hasMore: page.hasMore, session, index)
+        withSession(ref) { session in
+            restoreMemberships(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
         }
     }
 
-    private func connectFailed(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ step: String
-    ) {
-        refuseConnect(
-            session, index, .serverUnavailable,
-            .disconnect(.inboxTransientError(reason: step)))
+    private func connectFailed(_ session: SessionHandle, _ step: String) {
+        refuseConnect(session, .serverUnavailable, .disconnect(.inboxTransientError(reason: step)))
     }
 
     private func attachFailed(
-        _ completion: Completion, _ status: InboxStatus?,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ completion: Completion, _ status: InboxStatus?, _ session: SessionHandle
     ) {
         // The attach was rejected or never proposed, so there is nothing to detach.
         if completion.status != .unknown { session.pointee.flags.remove(.attached) }
         guard status == .quotaExceeded else {
-            connectFailed(session, index, "attach: \(status.map { "\($0)" } ?? "no response")")
+            connectFailed(session, "attach: \(status.map { "\($0)" } ?? "no response")")
             return
         }
         refuseConnect(
-            session, index, .quotaExceeded,
+            session, .quotaExceeded,
             .session(
                 .outOfTenantResource(
-                    resource: session.pointee.cold?.exhausted ?? .totalPersistentSessions)))
+                    resource: session.pointee.cold?.reservation.exhausted
+                        ?? .totalPersistentSessions)))
     }
 }

@@ -30,9 +30,7 @@ extension Worker {
                 retryLater(.refusedTransfers(member, pause: pause - 1))
             case .refusedTransfers(let member, _): transferRefused(member)
             case .acknowledge(let membership):
-                guard !membership.isMarked else { continue }
-                membership.isMarked = true
-                groupAcknowledging.append(membership)
+                groupAcknowledgements.mark(membership)
             case .subscription(let task, let positions): retryBusyFilters(task, positions)
             case .intents(let message): carryOut(IntentTask(message, isOwn: true))
             case .routeRemoval(let vacated): removeRoute(vacated)

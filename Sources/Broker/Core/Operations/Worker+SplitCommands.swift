@@ -36,6 +36,6 @@ extension Worker: CommandSplitter {
     package func waitsWithoutTimeout(_ token: UInt64) -> Bool {
         guard case .insert(let task) = operations.operation(token), let tracker = task.tracker
         else { return false }
-        return source(of: trackers[tracker].pointee.origin) != nil
+        return trackers[tracker].pointee.origin.outboxSource != nil
     }
 }

@@ -11,74 +11,41 @@ import Policy
 /// range, in at most one command per session and turn (`Worker+StoredAcknowledge`). `Worker+Close`
 /// detaches the session when the connection closes.
 extension Worker {
-    func attach(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, sentThrough: UInt64
-    ) {
+    func attach(_ session: SessionHandle, sentThrough: UInt64) {
         guard let cold = session.pointee.cold else { return }
         session.pointee.transition(.attachProposed)
         let name = sessionName(session)
         var command = AttachCommand(
             session: name, principal: session.pointee.principal,
             ownerEpoch: session.pointee.ownerEpoch, address: address,
-            connectionToken: connectionToken(session, index),
+            connectionToken: session.token,
             cleanStart: session.pointee.flags.contains(.cleanStart),
-            expirySeconds: cold.expirySeconds, limits: queueLimits(session.pointee.tenant),
-            sentThrough: sentThrough, will: cold.will.map { storedWill($0, session) })
-        command.isNewRefused = !reserveStoredSession(session)
-        cold.queueLimits = command.limits
+            expirySeconds: cold.handshake.expirySeconds,
+            limits: tenants.queuePolicy(session.pointee.tenant).storedLimits,
+            sentThrough: sentThrough,
+            will: cold.will.stored(of: session, tenant: name.tenant, at: messageTime))
+        if command.expirySeconds > 0 {
+            command.isNewRefused = !cold.reservation.reserve(
+                for: session.pointee.tenant, in: tenants, now: now)
+        }
+        cold.handshake.queueLimits = command.limits
         let accepted = propose(
-            .inbox, InboxKeys.routingKey(name), .attach(ref(session, index))
+            .inbox, InboxKeys.routingKey(name), .attach(session.ref)
         ) { InboxCommand.attach(command).encode(into: &$0) }
         guard accepted else {
             refuseConnect(
-                session, index, .serverBusy,
+                session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "attach refused")))
             return
         }
         session.pointee.flags.insert(.attached)
     }
 
-    func queueLimits(_ slot: TenantSlot) -> QueueLimits {
-        let tenant = tenants[slot]
-        let policy: QueuePolicy =
-            switch tenant.pointee.settings.slowConsumerPolicy {
-            case .dropOldest: .dropOldest
-            case .dropNewest: .dropNewest
-            case .disconnect: .disconnect
-            case .backpressure, .hold: .backpressure
-            }
-        return QueueLimits(
-            messagesMax: UInt32(clamping: tenant.pointee.settings.sessionQueueMessagesMax),
-            bytesMax: UInt64(tenant.pointee.settings.sessionQueueBytesMax), policy: policy,
-            dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
-    }
-
-    private func storedWill(
-        _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
-    ) -> StoredWill {
-        var writer = ByteWriter(capacity: 128 + will.payload.count)
-        let tenant = tenants.name(of: session.pointee.tenant)
-        let fields = MessageRecordFields(
-            qos: will.qos, retain: will.retain, expirySeconds: will.messageExpiry,
-            publishedAt: messageTime, publisherHash: session.pointee.publisherHash)
-        MessageRecordEncoding(
-            fields, tenantSize: tenant.count, clientIDSize: session.pointee.clientID.count,
-            topicSize: will.topic.count, propertiesSize: will.forwardedProperties.count,
-            payloadSize: will.payload.count
-        ).write(
-            into: &writer, tenant: tenant.span.bytes, clientID: session.pointee.clientID.span.bytes,
-            topic: will.topic.span.bytes, properties: will.forwardedProperties.span.bytes,
-            payload: will.payload.span.bytes)
-        return StoredWill(delaySeconds: will.delayInterval, record: writer.array)
-    }
-
-    func attached(
-        _ result: AttachResult, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
-        releaseReservedSession(session)
+    func attached(_ result: AttachResult, _ session: SessionHandle) {
+        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
         guard let cold = session.pointee.cold else { return }
         if result.isStored {
-            cold.queueState = StoredState(result, limits: cold.queueLimits)
+            cold.queueState = StoredState(result, limits: cold.handshake.queueLimits)
         }
         if result.isStored, !session.pointee.windows.isStored {
             // The client set no expiry interval, but a persistent session exists. It is resumed
@@ -92,10 +59,10 @@ extension Worker {
         }
         cold.queueState?.resumedIDs = Set(result.inboundPacketIDs)
         if result.isSessionPresent { checkResumedDeliveries(session) }
-        finishConnect(session, index, sessionPresent: result.isSessionPresent)
+        finishConnect(session, sessionPresent: result.isSessionPresent)
         guard result.isStored, session.pointee.phase == .live else { return }
         grantCredit(session, restarts: true)
         restoreMemberships(
-            result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session, index)
+            result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
     }
 }

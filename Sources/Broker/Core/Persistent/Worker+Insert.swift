@@ -10,13 +10,13 @@ import Policy
 extension Worker {
     func store(
         _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
-        _ groups: inout FanOutProgress, returning returned: GroupReturn? = nil,
+        _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
         inserts.begin(
             tenant: tenants.name(of: message.tenant), source: source,
             expiry: message.remainingSeconds(messageTime),
-            terms: insertTerms(message.tenant, groups))
+            terms: insertTerms(message.tenant, progress))
         // Use a pointer, to avoid copying the tenant's many settings.
         let tenant = tenants[message.tenant]
         for receiver in receivers {
@@ -31,10 +31,10 @@ extension Worker {
                 queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
             inserts.add(receiver, options, message, by: client)
         }
-        let isLogged = isLogged(message, groups)
+        let isLogged = isLogged(message, progress)
         inserts.forEach { batch in
             if isLogged {
-                propose(batch, message.tenant, &groups, returning: returned, round: round)
+                propose(batch, message.tenant, &progress, returning: returned, round: round)
             } else {
                 pushUnlogged(batch, message)
             }
@@ -43,16 +43,16 @@ extension Worker {
 
     /// Whether the message reaches persistent sessions through the Raft log. If not, only connected
     /// sessions receive it.
-    func isLogged(_ message: borrowing Message, _ groups: FanOutProgress) -> Bool {
-        groups.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
+    func isLogged(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
+        progress.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
     }
 
     private func propose(
-        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ groups: inout FanOutProgress,
+        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ progress: inout FanOutProgress,
         returning returned: GroupReturn?, round: GroupDiversion.Round?
     ) {
         let task = InsertTask(
-            tracker: groups.waits ? track(&groups) : nil, tenant: tenant,
+            tracker: progress.waits ? track(&progress) : nil, tenant: tenant,
             receivers: batch.receivers)
         task.returning = returned
         guard propose(batch, task, mayExceedLimits: input.reading != nil) else {
@@ -87,11 +87,6 @@ extension Worker {
             }
         }
         if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
-    }
-
-    func source(of origin: PublishOrigin) -> OutboxSource? {
-        if case .outbox(let task) = origin { return task.source }
-        return nil
     }
 
     func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {
@@ -145,7 +140,7 @@ extension Worker {
                 }
             case .noSession:
                 // A group without an inbox has no members.
-                if isGroup(task, index) {
+                if task.isForGroup(index) {
                     countStored(.groupUnavailable, task, 1, receiver: index)
                 } else {
                     // The session's own intents will remove this route; that just has not happened
@@ -193,16 +188,6 @@ extension Worker {
         return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
     }
 
-    private func isGroup(_ task: InsertTask, _ receiver: Int) -> Bool {
-        task.receivers[receiver].first == 0
-    }
-
-    /// The drop reason for a full queue. A session's full queue is caused by its client. A group's
-    /// full inbox means that none of its members is consuming.
-    private func fullReason(_ task: InsertTask, _ receiver: Int) -> DropReason {
-        isGroup(task, receiver) ? .groupUnavailable : .overflow
-    }
-
     /// Counts and logs messages that a receiver of `task` did not get.
     func countStored(_ reason: DropReason, _ task: InsertTask, _ count: Int, receiver: Int = 0) {
         dropStored(reason, task, receiver, count, .storedDropped, .storedDropped(reason: reason))
@@ -213,7 +198,7 @@ extension Worker {
         _ task: InsertTask, _ receiver: Int, isOldest: Bool, _ count: Int
     ) {
         dropStored(
-            fullReason(task, receiver), task, receiver, count, .overflowed,
+            task.fullReason(receiver), task, receiver, count, .overflowed,
             .overflowed(isOldest: isOldest, dropCount: count))
     }
 

@@ -98,7 +98,7 @@ extension Worker {
     func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
         if task.holdsLane {
             outboxQueues[task.source.identity]?.fannedOut(task.source.sequence)
-            groupOrder.freedOutboxes.append(task.source.identity)
+            groupOrder.freeOutbox(task.source.identity)
         }
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull:
@@ -134,10 +134,7 @@ extension Worker {
     /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
     /// to complete.
     func advanceFreedOutboxes() {
-        guard !groupOrder.freedOutboxes.isEmpty else { return }
-        let freed = groupOrder.freedOutboxes
-        groupOrder.freedOutboxes = []
-        for identity in freed { advanceOutbox(identity) }
+        for identity in groupOrder.takeFreedOutboxes() { advanceOutbox(identity) }
     }
 
     func retryOutboxes() {

@@ -8,10 +8,10 @@ extension Worker {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
         _ message: inout Message, packetID: UInt16, isRedelivery: Bool, serial: UInt32,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) {
         if nodeLoad.isDiskFull {
-            return finishPublish(serial, .refused(.quotaExceeded), session, index)
+            return finishPublish(serial, .refused(.quotaExceeded), session)
         }
         let name = sessionName(session)
         let record = message.record()
@@ -27,31 +27,26 @@ extension Worker {
                     packetID: packetID, record: [UInt8](record.bytes))
             ], options: options)
         let accepted = propose(
-            .inbox, InboxKeys.routingKey(name), .outboxPut(ref(session, index), serial: serial)
+            .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)
         ) { InboxCommand.outboxPut(command).encode(into: &$0) }
-        if !accepted { finishPublish(serial, .refused(.quotaExceeded), session, index) }
+        if !accepted { finishPublish(serial, .refused(.quotaExceeded), session) }
     }
 
-    func outboxPutDone(
-        _ serial: UInt32, _ result: OutboxPutResult?, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
+    func outboxPutDone(_ serial: UInt32, _ result: OutboxPutResult?, _ session: SessionHandle) {
         let item = result?.items.first
         switch item?.status {
         case .ok where awaitsOutcomes(session), .crowded where awaitsOutcomes(session):
-            awaitOutcome(serial: serial, sequence: item?.sequence ?? 0, session, index)
-        case .ok, .duplicate: completePublish(serial, .success, session, index)
+            awaitOutcome(serial: serial, sequence: item?.sequence ?? 0, session)
+        case .ok, .duplicate: completePublish(serial, .success, session)
         case .crowded:
-            acknowledgeLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
-        case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session, index)
+            acknowledgeLater(serial, pause: WorkerLimits.crowdedPause, session.ref)
+        case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session)
         case .malformed, .staleOwner, .noSession, .notAuthorised, .superseded, .repeated,
             .notLeader, .keyReused, nil:
             // It is unknown whether the message was stored. Disconnect without an acknowledgement,
             // so that the client reconnects and resends it.
             metrics.outcomesUnknown &+= 1
-            disconnect(
-                session, index, .serverBusy,
-                .disconnect(.inboxTransientError(reason: "outbox")))
+            disconnect(session, .serverBusy, .disconnect(.inboxTransientError(reason: "outbox")))
         }
     }
 
@@ -64,24 +59,22 @@ extension Worker {
         {
             return
         }
-        withSession(ref) { completePublish(serial, .success, $0, $1) }
+        withSession(ref) { completePublish(serial, .success, $0) }
     }
 
     /// Handles PUBREL for a persistent session: deletes the stored packet ID, and only then sends
     /// PUBCOMP. An earlier PUBCOMP would let the client reuse the ID, and after a crash the next
     /// message would be mistaken for a duplicate of this one.
-    func releaseStored(
-        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func releaseStored(_ packetID: UInt16, _ session: SessionHandle) {
         session.pointee.stored?.resumedIDs.remove(packetID)
-        let operation = Operation.pubrel(ref(session, index), packetID: packetID)
+        let operation = Operation.pubrel(session.ref, packetID: packetID)
         if !proposeRelease(packetID, operation, session) {
-            released(packetID, isDone: false, session, index)
+            released(packetID, isDone: false, session)
         }
     }
 
     private func proposeRelease(
-        _ packetID: UInt16, _ operation: Operation, _ session: UnsafeMutablePointer<Session>
+        _ packetID: UInt16, _ operation: Operation, _ session: SessionHandle
     ) -> Bool {
         let name = sessionName(session)
         let command = PubrelReceivedCommand(
@@ -107,53 +100,47 @@ extension Worker {
     /// With QoS 1 it is a new message from a client that has lost its state. That client will never
     /// release the old exchange, so it is released here. The release reaches the inbox before any
     /// new message with that ID.
-    func settleResumed(
-        _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func settleResumed(_ packet: PublishPacket, _ session: SessionHandle) -> Bool {
         guard let stored = session.pointee.stored,
             stored.resumedIDs.remove(packet.packetID) != nil
         else { return true }
         if packet.qos == .exactlyOnce {
             guard awaitsOutcomes(session) else { return true }
-            awaitRedelivered(packet.packetID, session, index)
+            awaitRedelivered(packet.packetID, session)
             return false
         }
         _ = session.pointee.windows.releaseInbound(packet.packetID)
-        if proposeRelease(packet.packetID, .resumedRelease(ref(session, index)), session) {
+        if proposeRelease(packet.packetID, .resumedRelease(session.ref), session) {
             return true
         }
-        resumedReleaseFailed(session, index)
+        resumedReleaseFailed(session)
         return false
     }
 
     /// The number of publishes from earlier connections that the client has not resumed. They do
     /// not count against the MQTT 5.0 Receive Maximum, which starts afresh with each connection.
-    func resumedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
+    func resumedCount(_ session: SessionHandle) -> Int {
         guard !session.pointee.windows.pausesAtLimit else { return 0 }
         return session.pointee.stored?.resumedIDs.count ?? 0
     }
 
     /// Disconnects the client, because the packet ID may still be stored and the next message with
     /// that ID would be mistaken for a duplicate.
-    func resumedReleaseFailed(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func resumedReleaseFailed(_ session: SessionHandle) {
         metrics.outcomesUnknown &+= 1
         disconnect(
-            session, index, .serverBusy,
+            session, .serverBusy,
             .disconnect(.inboxTransientError(reason: "packet id release")))
     }
 
     /// Sends PUBCOMP if the packet ID was freed. If the outcome is unknown, disconnects the client,
     /// which then resends PUBREL later.
-    func released(
-        _ packetID: UInt16, isDone: Bool, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
+    func released(_ packetID: UInt16, isDone: Bool, _ session: SessionHandle) {
         if isDone {
             sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: .success)
         } else {
             metrics.outcomesUnknown &+= 1
-            disconnect(
-                session, index, .serverBusy, .disconnect(.inboxTransientError(reason: "PUBREL")))
+            disconnect(session, .serverBusy, .disconnect(.inboxTransientError(reason: "PUBREL")))
         }
     }
 }

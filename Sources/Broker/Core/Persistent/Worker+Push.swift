@@ -7,7 +7,7 @@ import Policy
 /// client, and grants credit for more.
 extension Worker {
     /// Grants the inbox leader credit to push, sized so that everything pushed can be sent at once.
-    func grantCredit(_ session: UnsafeMutablePointer<Session>, restarts: Bool) {
+    func grantCredit(_ session: SessionHandle, restarts: Bool) {
         guard let message = credit(session, restarts: restarts) else { return }
         let key = InboxKeys.routingKey(message.session)
         // A grant that is lost with a leader is repeated during the next leader's owner resync. If
@@ -23,17 +23,14 @@ extension Worker {
 
     /// Builds the current credit message; nil for a session that is not persistent. If the leader
     /// that receives it does not know the session, the connection is closed.
-    func credit(
-        _ session: UnsafeMutablePointer<Session>, restarts: Bool
-    ) -> CreditMessage? {
+    func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
         guard session.pointee.windows.isStored, let stored = session.pointee.stored else {
             return nil
         }
         if restarts { stored.restart() }
         stored.messagesGranted = max(
             stored.messagesGranted, stored.messagesFinished + creditMessages(session))
-        stored.bytesGranted = max(
-            stored.bytesGranted, stored.bytesFinished + creditBytes(session))
+        stored.bytesGranted = max(stored.bytesGranted, stored.bytesFinished + creditBytes(session))
         return CreditMessage(
             session: sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
             cursor: stored.cursor, restarts: restarts,
@@ -43,7 +40,7 @@ extension Worker {
 
     /// The message credit: as many messages as the client accepts. A client that reads slowly gets
     /// only the tenant's minimum send window.
-    func creditMessages(_ session: UnsafeMutablePointer<Session>) -> Int {
+    func creditMessages(_ session: SessionHandle) -> Int {
         let earned = min(
             session.pointee.windows.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
             WorkerLimits.pushCreditMessagesMax)
@@ -56,7 +53,7 @@ extension Worker {
 
     /// The byte credit. For a client with a bandwidth limit, it is at most one second of that
     /// bandwidth.
-    func creditBytes(_ session: UnsafeMutablePointer<Session>) -> Int {
+    func creditBytes(_ session: SessionHandle) -> Int {
         guard session.pointee.flags.contains(.metersOutput) else {
             let window = session.pointee.windows.pacer.windowBytes
             return min(max(window, WorkerLimits.pushCreditBytes), WorkerLimits.pushCreditBytesMax)
@@ -96,13 +93,13 @@ extension Worker {
     /// shared.
     private func receive(_ message: PushMessage, _ block: SharedBlock?, from sender: WorkerAddress)
     {
-        withSession(sessionRef(ofToken: message.connectionToken)) { session, index in
+        withSession(SessionRef(token: message.connectionToken)) { session in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
                 let stored = session.pointee.stored
             else { return }
             // The entries stay in the session's queue.
-            guard !isAccessRevoked(session, index) else {
-                return disconnectUnauthorized(session, index)
+            guard !isAccessRevoked(session) else {
+                return disconnectUnauthorized(session)
             }
             for entry in message.entries {
                 if entry.sequence == 0, let leader = stored.leader, leader != sender {
@@ -113,10 +110,10 @@ extension Worker {
                 }
                 guard stored.take(entry) else { continue }
                 if stored.waiting.isEmpty, mayPush(entry, session) {
-                    push(entry, block, stored, session, index)
+                    push(entry, block, stored, session)
                     guard session.pointee.phase == .live else { return }
                 } else if entry.sequence == 0, stored.isWaitingFull {
-                    dropUnsent(entry, session, index)
+                    dropUnsent(entry, session)
                 } else {
                     stored.wait(entry)
                 }
@@ -125,22 +122,18 @@ extension Worker {
     }
 
     /// Drops a QoS 0 message for a client whose backlog is already too large.
-    private func dropUnsent(
-        _ entry: PushMessage.Entry, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func dropUnsent(_ entry: PushMessage.Entry, _ session: SessionHandle) {
         entry.record.withUnsafeBytes { record in
             reportSlowConsumer(session)
             drop(.slowConsumer, Message(record: record, tenant: session.pointee.tenant), session)
         }
-        finishStored(0, size: entry.record.count, session, index)
+        finishStored(0, size: entry.record.count, session)
     }
 
     /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
     /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
     /// up by messages from shared groups or an earlier leader.
-    private func mayPush(
-        _ entry: PushMessage.Entry, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func mayPush(_ entry: PushMessage.Entry, _ session: SessionHandle) -> Bool {
         if session.pointee.flags.contains(.outputHeld), !entry.flags.owesPubrel { return false }
         if entry.flags.qos == 0 { return true }
         // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
@@ -149,20 +142,18 @@ extension Worker {
             && (entry.flags.owesPubrel || session.pointee.windows.hasSendQuota)
     }
 
-    func sendWaiting(
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
             mayPush(entry, session)
         {
             stored.removeFirstWaiting()
-            push(entry, nil, stored, session, index)
+            push(entry, nil, stored, session)
         }
     }
 
     private func push(
         _ entry: PushMessage.Entry, _ block: SharedBlock?, _ stored: StoredState,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) {
         let sequence = entry.sequence
         if entry.flags.owesPubrel {
@@ -175,8 +166,7 @@ extension Worker {
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         entry.record.withUnsafeBytes { record in
             entry.subscriptionIDs.withUnsafeBufferPointer { identifiers in
-                var message = Message(
-                    record: record, tenant: session.pointee.tenant, block: block)
+                var message = Message(record: record, tenant: session.pointee.tenant, block: block)
                 // Replayed messages, which have no version, were already counted when they were
                 // proposed.
                 if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
@@ -194,7 +184,7 @@ extension Worker {
                 }
                 let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
                 let isSent =
-                    !isOvertaken && permitsDelivery(message, qos, session, index)
+                    !isOvertaken && permitsDelivery(message, qos, session)
                     && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
                         && !isAwaited(message, stored))
                     && !isTooSlow(message, qos, session)
@@ -206,7 +196,7 @@ extension Worker {
                 stored.sentThrough = max(stored.sentThrough, sequence)
                 if qos == .atMostOnce || !isSent {
                     session.pointee.windows.finishOutbound(sequence)
-                    finishStored(sequence, size: record.count, session, index)
+                    finishStored(sequence, size: record.count, session)
                 } else {
                     stored.openSizes.insert(sequence, size: record.count)
                 }
@@ -223,8 +213,7 @@ extension Worker {
     /// Whether a retained message that was replayed into the queue has been superseded by a newer
     /// message on its topic. Only live copies have a version.
     private func isOvertaken(
-        _ message: borrowing Message, _ stored: StoredState,
-        _ session: UnsafeMutablePointer<Session>
+        _ message: borrowing Message, _ stored: StoredState, _ session: SessionHandle
     ) -> Bool {
         guard message.retainVersion == 0, !stored.replayed.isEmpty else { return false }
         let topic = hash.hash(message.topicName)

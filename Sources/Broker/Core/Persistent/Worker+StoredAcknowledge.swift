@@ -18,26 +18,24 @@ extension Worker {
     }
 
     func acknowledgeStored(
-        _ sequence: UInt64, _ kind: StoredAcknowledgement,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ sequence: UInt64, _ kind: StoredAcknowledgement, _ session: SessionHandle
     ) {
         guard let stored = session.pointee.stored else { return }
         switch kind {
         case .puback, .finished:
             let size = stored.openSizes.remove(sequence) ?? 0
-            finishStored(sequence, size: size, mayWait: kind == .puback, session, index)
+            finishStored(sequence, size: size, mayWait: kind == .puback, session)
         case .received:
             stored.unreleased.append(sequence)
             stored.acknowledgements.append(
                 AcknowledgeCommand.Entry(sequence: sequence, kind: .pubrecReceived))
             stored.marks.insert(.urgent)
-            markAcknowledging(session, index)
+            markAcknowledging(session)
         }
     }
 
     func finishStored(
-        _ sequence: UInt64, size: Int, mayWait: Bool = false,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ sequence: UInt64, size: Int, mayWait: Bool = false, _ session: SessionHandle
     ) {
         guard let stored = session.pointee.stored else { return }
         stored.messagesFinished += 1
@@ -45,7 +43,7 @@ extension Worker {
         if !stored.transferred.isEmpty {
             let oldest = stored.transferred.removeFirst()
             oldest.membership.finishedCount += 1
-            acknowledge(oldest.membership, oldest.sequence, .acknowledged)
+            groupAcknowledgements.add(oldest.membership, oldest.sequence, .acknowledged)
         }
         stored.bytesFinished += size
         // Sequence 0 marks a message that was not stored. The inbox needs no acknowledgement for
@@ -57,15 +55,15 @@ extension Worker {
                 AcknowledgeCommand.Entry(sequence: sequence, kind: .acknowledged))
             if !mayWait { stored.marks.insert(.urgent) }
         }
-        markAcknowledging(session, index)
+        markAcknowledging(session)
     }
 
-    private func markAcknowledging(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func markAcknowledging(_ session: SessionHandle) {
         guard let stored = session.pointee.stored, !stored.marks.contains(.due) else {
             return
         }
         stored.marks.insert(.due)
-        acknowledging.add(ref(session, index))
+        acknowledging.add(session.ref)
     }
 
     /// Proposes one command for each session whose acknowledgements cannot wait, or can share a
@@ -100,15 +98,13 @@ extension Worker {
     }
 
     /// A replay of retained messages continues only when acknowledgements are committed.
-    private func mayHoldAcknowledgements(
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func mayHoldAcknowledgements(_ stored: StoredState, _ session: SessionHandle) -> Bool {
         !stored.marks.contains(.urgent) && !replays.hasWaitingForClient(session)
             && HeldAcknowledgements.mayHold(stored.finished, in: stored.limits)
     }
 
     private func holdAcknowledgements(
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ ref: SessionRef
+        _ stored: StoredState, _ session: SessionHandle, _ ref: SessionRef
     ) {
         let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
@@ -135,7 +131,7 @@ extension Worker {
     }
 
     private func proposeAcknowledgements(
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ ref: SessionRef
+        _ stored: StoredState, _ session: SessionHandle, _ ref: SessionRef
     ) {
         guard !stored.acknowledgements.isEmpty else { return }
         let name = sessionName(session)
@@ -170,12 +166,12 @@ extension Worker {
     /// exchange from the state in the inbox.
     func acknowledged(
         _ sequences: [UInt64], _ finished: FinishedEntries, _ result: BatchResult?,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) {
         guard result?.statuses.first == .ok else {
             metrics.outcomesUnknown &+= 1
             disconnect(
-                session, index, .serverBusy,
+                session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "acknowledgement")))
             return
         }

@@ -4,17 +4,14 @@ import Policy
 
 /// QoS 1 and 2 acknowledgements: those received from the client and those that the broker sends.
 extension Worker {
-    func handleAcknowledgement(
-        _ type: PacketType, _ packet: AckPacket, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
+    func handleAcknowledgement(_ type: PacketType, _ packet: AckPacket, _ session: SessionHandle) {
         let packetID = packet.packetID
         if type == .pubrel {
-            handlePubrel(packetID, session, index)
+            handlePubrel(packetID, session)
             return
         }
         if type == .puback, session.pointee.windows.isStored, finishLeased(packetID, session) {
-            sendQueued(session, index)
+            sendQueued(session)
             return
         }
         let verdict =
@@ -31,11 +28,11 @@ extension Worker {
             recordConfirmed(type, packetID, isRefused: isRefused, session)
             if isRefused { countRefused(type, session) }
             if session.pointee.windows.isStored {
-                acknowledgeStored(sequence, type == .puback ? .puback : .finished, session, index)
+                acknowledgeStored(sequence, type == .puback ? .puback : .finished, session)
             } else if let share = session.pointee.cold?.share {
                 finishFlight(sequence, share, session)
             }
-            sendQueued(session, index)
+            sendQueued(session)
         case .release(let sequence):
             if let share = session.pointee.cold?.share { finishFlight(sequence, share, session) }
             recordPubrec(packetID, session)
@@ -44,21 +41,21 @@ extension Worker {
                 reasonCode: .success)
         case .commitReceived(let sequence):
             recordPubrec(packetID, session)
-            acknowledgeStored(sequence, .received, session, index)
+            acknowledgeStored(sequence, .received, session)
         case .releaseUnknown:
             sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
         case .ignore: metrics.strayAcknowledgements &+= 1
         case .wrongKind:
             disconnect(
-                session, index, .protocolError,
+                session, .protocolError,
                 .disconnect(.protocolViolation(statement: "\(type) does not match the QoS")))
         }
     }
 
     /// Counts a message that the receiver acknowledged with a failure code. The message is not
     /// redelivered to another receiver.
-    private func countRefused(_ type: PacketType, _ session: UnsafeMutablePointer<Session>) {
+    private func countRefused(_ type: PacketType, _ session: SessionHandle) {
         let reason = DropReason.receiverRefused
         let isAtLeastOnce = type == .puback
         countDrop(
@@ -73,12 +70,10 @@ extension Worker {
         }
     }
 
-    private func handlePubrel(
-        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func handlePubrel(_ packetID: UInt16, _ session: SessionHandle) {
         let reasonCode = session.pointee.windows.receivePubrel(packetID: packetID)
         if session.pointee.windows.isStored, reasonCode == .success {
-            releaseStored(packetID, session, index)
+            releaseStored(packetID, session)
         } else {
             sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: reasonCode)
         }
@@ -89,29 +84,28 @@ extension Worker {
     /// report an unknown outcome. In those cases the connection is closed without an
     /// acknowledgement, so that the client publishes again.
     func finishPublish(
-        _ serial: UInt32, count: UInt32 = 1, _ outcome: PublishOutcome,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ serial: UInt32, count: UInt32 = 1, _ outcome: PublishOutcome, _ session: SessionHandle
     ) {
         if case .unknown = outcome {
             metrics.outcomesUnknown &+= 1
             disconnect(
-                session, index, .serverBusy,
+                session, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))
         } else if case .queueFull = outcome, !refusesWhenFull(session) {
-            completePublish(serial, count: count, .success, session, index)
+            completePublish(serial, count: count, .success, session)
         } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
-            end(
-                session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
+            closeConnection(
+                session, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
                 because: publishFailureCause(outcome.reasonCode))
         } else {
-            completePublish(serial, count: count, outcome.reasonCode, session, index)
+            completePublish(serial, count: count, outcome.reasonCode, session)
         }
     }
 
     /// Whether the publisher is denied a successful acknowledgement when a full queue rejects its
     /// message. MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs
     /// the drop.
-    func refusesWhenFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func refusesWhenFull(_ session: SessionHandle) -> Bool {
         session.pointee.windows.version == .v5
             || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
     }
@@ -119,8 +113,7 @@ extension Worker {
     /// Records the outcome of one publish, or of a batch of `count`. Then sends, in order, every
     /// acknowledgement that no earlier pending publish blocks.
     func completePublish(
-        _ serial: UInt32, count: UInt32 = 1, _ reasonCode: ReasonCode,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ serial: UInt32, count: UInt32 = 1, _ reasonCode: ReasonCode, _ session: SessionHandle
     ) {
         for number in 0..<count {
             session.pointee.windows.completeInbound(serial &+ number, reasonCode)
@@ -129,8 +122,8 @@ extension Worker {
             if entry.reasonCode.isFailure, session.pointee.windows.version != .v5 {
                 // MQTT 3.x cannot report a rejection, and a PUBACK would falsely confirm the
                 // publish.
-                end(
-                    session, index,
+                closeConnection(
+                    session,
                     .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
                     because: publishFailureCause(entry.reasonCode))
                 return
@@ -151,35 +144,36 @@ extension Worker {
         {
             session.pointee.flags.remove(.readsAhead)
             resumeInput(session, from: .openPublishes)
-        } else if session.pointee.windows.inbound.waitingCount < receiveLimit(session) {
+        } else if session.pointee.windows.inbound.waitingCount < session.pointee.receiveLimit {
             resumeInput(session, from: .openPublishes)
         }
     }
 
     /// Sends queued messages of a transient session, as far as the send window and the socket
     /// allow.
-    func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard !isAccessRevoked(session, index) else { return }
+    func sendQueued(_ session: SessionHandle) {
+        guard !isAccessRevoked(session) else { return }
         let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {
-                recordDequeued(queuedBefore - session.pointee.windows.queue.count, session, index)
+                cleanBackpressure.recordDequeued(
+                    queuedBefore - session.pointee.windows.queue.count, session, &timers)
             }
             resumeReplays(session)
         }
         if let stored = session.pointee.stored, !stored.waiting.isEmpty {
-            sendWaiting(stored, session, index)
+            sendWaiting(stored, session)
             guard stored.waiting.isEmpty else { return }
         }
         while !session.pointee.windows.queue.isEmpty {
             let first = session.pointee.windows.queue.first
             let isQoS0 = first.qos == .atMostOnce
-            if isQoS0 ? isOutputFull(session) : isOutputBlocked(session) { return }
+            if isQoS0 ? session.pointee.isOutputFull : isOutputBlocked(session) { return }
             if !isQoS0, !session.pointee.windows.hasSendQuota { return }
             if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
             let queued = session.pointee.windows.dequeue()
             tenants.countMemory(-queued.record.count, session.pointee.tenant)
-            deliverQueued(queued, session, index)
+            deliverQueued(queued, session)
             queued.releaseAll()
         }
         if !session.pointee.flags.contains(.outputFull) { session.pointee.flags.remove(.slow) }

@@ -18,17 +18,15 @@ extension Worker {
     /// if the fast path does not apply to this packet.
     @inline(__always)
     func passAcknowledgements(
-        _ header: FixedHeader, _ start: Int, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ header: FixedHeader, _ start: Int, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
         guard header.totalSize == AckEncoding.plainSize else { return nil }
-        return takeAcknowledgements(header.type, start, bytes, session, index)
+        return takeAcknowledgements(header.type, start, bytes, session)
     }
 
     @inline(never)
     private func takeAcknowledgements(
-        _ type: PacketType, _ start: Int, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ type: PacketType, _ start: Int, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
         guard session.pointee.phase == .live, !session.pointee.windows.isStored,
             !tenants.isAnyDebugged,
@@ -36,7 +34,7 @@ extension Worker {
         else { return nil }
         let count = bytes.withUnsafeBytes { buffer -> Int in
             let packets = run(of: type, UnsafeRawBufferPointer(rebasing: buffer[start...]))
-            return packets.isEmpty ? 0 : take(type, packets, session, index)
+            return packets.isEmpty ? 0 : take(type, packets, session)
         }
         metrics.packetsIn &+= UInt64(count)
         return count == 0 ? nil : start &+ count &* AckEncoding.plainSize
@@ -45,7 +43,7 @@ extension Worker {
     /// Whether the session holds leases, in which case each acknowledgement must be reported to a
     /// group's inbox.
     @inline(__always)
-    private func holdsLeases(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    private func holdsLeases(_ session: SessionHandle) -> Bool {
         guard let cold = session.pointee.cold else { return false }
         return cold.share?.flights.isEmpty == false
     }
@@ -67,15 +65,14 @@ extension Worker {
 
     /// Returns the number of packets processed.
     private func take(
-        _ type: PacketType, _ packets: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ type: PacketType, _ packets: UnsafeRawBufferPointer, _ session: SessionHandle
     ) -> Int {
         let tenant = session.pointee.tenant
         switch type {
         case .puback:
-            return finish(packets, .awaitsPuback, .qos1Confirmed, session, index)
+            return finish(packets, .awaitsPuback, .qos1Confirmed, session)
         case .pubcomp:
-            return finish(packets, .awaitsPubcomp, .qos2Confirmed, session, index)
+            return finish(packets, .awaitsPubcomp, .qos2Confirmed, session)
         case .pubrec:
             let count = session.pointee.windows.advanceOutbound(
                 packets, from: .awaitsPubrec, to: .awaitsPubcomp)
@@ -95,20 +92,18 @@ extension Worker {
 
     private func finish(
         _ packets: UnsafeRawBufferPointer, _ phase: OutboundWindow.Phase, _ kind: EventKind,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) -> Int {
         let count = session.pointee.windows.advanceOutbound(packets, from: phase, to: .finished)
         guard count > 0 else { return 0 }
         session.pointee.windows.recordFinished(count, now: now)
         events.count(kind, session.pointee.tenant, by: count)
         if let share = session.pointee.cold?.share { endRuns(count, share, session) }
-        sendQueued(session, index)
+        sendQueued(session)
         return count
     }
 
-    private func release(
-        _ packets: UnsafeRawBufferPointer, _ session: UnsafeMutablePointer<Session>
-    ) -> Int {
+    private func release(_ packets: UnsafeRawBufferPointer, _ session: SessionHandle) -> Int {
         var count = 0
         while count &* AckEncoding.plainSize < packets.count,
             session.pointee.windows.releaseInbound(UInt16(bigEndian: packetID(packets, count)))
@@ -120,7 +115,7 @@ extension Worker {
 
     private func respond(
         _ packets: UnsafeRawBufferPointer, _ count: Int, with type: PacketType,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) {
         guard count > 0 else { return }
         sendAcknowledgements(type, count, session) { packetID(packets, $0) }

@@ -11,9 +11,9 @@ extension Worker {
     /// without any effect on the client, and the packet is handled on its own.
     @inline(never)
     func batchTopic(
-        of header: FixedHeader, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
+        of header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) -> ByteRange? {
-        guard run.mixesTopics, let plan = run.plan, let index = input.reading,
+        guard run.mixesTopics, let plan = run.plan, input.reading != nil,
             clock.readTime < routeLease.checkAt, !(session.pointee.access?.isAsked ?? false),
             let topic = Self.validTopic(of: header, bytes)
         else { return nil }
@@ -21,7 +21,7 @@ extension Worker {
             let prefixed = UnsafeRawBufferPointer(rebasing: $0[Int(topic.offset) &- 2..<topic.end])
             let name = UnsafeRawBufferPointer(rebasing: $0[topic.range])
             return routing.isCached(name, of: session.pointee.tenant, with: plan)
-                && refusal(of: run.first, prefixed, bytes, session, index) == nil
+                && refusal(of: run.first, prefixed, bytes, session) == nil
         }
         return isAccepted ? topic : nil
     }

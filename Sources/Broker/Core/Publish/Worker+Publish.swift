@@ -14,24 +14,23 @@ import Retain
 /// Every check runs before the first proposal, so a rejected publish has no side effects.
 extension Worker {
     func handlePublish(
-        _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {
         metrics.publishesIn &+= 1
         run.end()
         let tenant = tenants[session.pointee.tenant]
         if tenant.pointee.settings.publishesPerSecond != 0,
-            exceedsRate(packet, bytes, session, index)
+            exceedsRate(packet, bytes, session)
         {
             return
         }
-        guard let topic = resolveTopic(packet, bytes, session, index) else { return }
-        if overload.isShedding, shed(packet, topic, session, index) { return }
-        if let refusal = refusal(of: packet, topic, bytes, session, index) {
-            refusePublish(packet, topic, refusal, session, index)
+        guard let topic = resolveTopic(packet, bytes, session) else { return }
+        if overload.isShedding, shed(packet, topic, session) { return }
+        if let refusal = refusal(of: packet, topic, bytes, session) {
+            refusePublish(packet, topic, refusal, session)
             return
         }
-        guard let origin = origin(of: packet, topic, session, index) else { return }
+        guard let origin = origin(of: packet, topic, session) else { return }
         if packet.isRepeatable, mayRepeat(packet, session) { run.begin(packet) }
         withMessage(packet, header, topic, bytes, session) { message in
             if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
@@ -39,11 +38,11 @@ extension Worker {
             {
                 putIntoOutbox(
                     &message, packetID: packet.packetID, isRedelivery: packet.dup, serial: serial,
-                    session, index)
+                    session)
             } else if run.isOpen, !mustWaitForRetain(message, origin) {
                 routeRun(&message, origin)
             } else {
-                publish(&message, origin, from: session, index)
+                publish(&message, origin, from: session)
             }
         }
     }
@@ -51,15 +50,14 @@ extension Worker {
     /// Handles a PUBLISH that repeats the topic and flags of the previous one. Skips the topic
     /// checks, the authorization and the route lookup.
     func handleRepeated(
-        _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {
         metrics.publishesIn &+= 1
         let topic = prefixedTopic(packet, bytes)
-        guard let origin = origin(of: packet, topic, session, index) else { return }
+        guard let origin = origin(of: packet, topic, session) else { return }
         withMessage(packet, header, topic, bytes, session) { message in
             if mustWaitForRetain(message, origin) {
-                publish(&message, origin, from: session, index)
+                publish(&message, origin, from: session)
             } else if let plan = run.plan, run.changes == routing.changes {
                 fanOut(&message, plan, origin)
             } else {
@@ -69,9 +67,7 @@ extension Worker {
     }
 
     /// Whether later packets in this read that match this one can skip the checks.
-    private func mayRepeat(
-        _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func mayRepeat(_ packet: PublishPacket, _ session: SessionHandle) -> Bool {
         tenants[session.pointee.tenant].pointee.settings.publishesPerSecond == 0
             && !(session.pointee.access?.isAsked ?? false)
             && !(packet.qos == .exactlyOnce && session.pointee.windows.isStored)
@@ -81,13 +77,12 @@ extension Worker {
     /// inbound window. Returns nil if there is nothing to publish.
     @inline(__always)
     private func origin(
-        of packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        of packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ session: SessionHandle
     ) -> PublishOrigin? {
         if packet.qos == .atMostOnce { return PublishOrigin.none }
-        guard let serial = openPublish(packet, session, index) else { return nil }
+        guard let serial = openPublish(packet, session) else { return nil }
         if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
-        return .session(ref(session, index), serial: serial)
+        return .session(session.ref, serial: serial)
     }
 
     /// The topic, including its two length bytes.
@@ -104,7 +99,7 @@ extension Worker {
     @inline(__always)
     func withMessage(
         _ packet: PublishPacket, _ header: FixedHeader?, _ topic: UnsafeRawBufferPointer,
-        _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>, _ body: (inout Message) -> Void
+        _ bytes: RawSpan, _ session: SessionHandle, _ body: (inout Message) -> Void
     ) {
         bytes.withUnsafeBytes { buffer in
             var forwarded = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -134,7 +129,7 @@ extension Worker {
     @inline(__always)
     private func original(
         _ packet: PublishPacket, _ header: FixedHeader?, _ buffer: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> OriginalFrame {
         guard let header, packet.isRepeatable, header.isLengthMinimal else { return .none }
         let start = header.body.end &- header.totalSize
@@ -147,7 +142,7 @@ extension Worker {
 
     /// Returns pointers to the tenant name and client id. Both are stable from CONNECT until the
     /// session's cell is freed, so messages need no reference counting for them.
-    private func names(of session: UnsafeMutablePointer<Session>) -> PublisherNames {
+    private func names(of session: SessionHandle) -> PublisherNames {
         PublisherNames(
             session: session,
             tenant: tenants.nameBytes(of: session.pointee.tenant),
@@ -159,32 +154,28 @@ extension Worker {
     /// Returns the topic, including its length bytes, from the topic name or the alias. Returns nil
     /// if the client was disconnected for an invalid alias.
     private func resolveTopic(
-        _ packet: PublishPacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ packet: PublishPacket, _ bytes: RawSpan, _ session: SessionHandle
     ) -> UnsafeRawBufferPointer? {
         let named = prefixedTopic(packet, bytes)
         guard packet.topicAlias != 0 else { return named }
         let maximum = Int(session.pointee.agreed.topicAliasMax)
         let alias = Int(packet.topicAlias)
         let cold = coldState(session)
-        let isKnown =
-            alias <= cold.inboundAliases.count && !cold.inboundAliases[alias - 1].isEmpty
-        guard alias <= maximum, !packet.topic.isEmpty || isKnown else {
+        guard alias <= maximum, !packet.topic.isEmpty || !cold.inboundAliases[alias].isEmpty else {
             // An alias that is within the allowed range but was never set is a protocol error
             // [MQTT-3.3.2-7].
             disconnect(
-                session, index, alias <= maximum ? .protocolError : .topicAliasInvalid,
+                session, alias <= maximum ? .protocolError : .topicAliasInvalid,
                 .disconnect(.protocolViolation(statement: "invalid topic alias [MQTT-3.3.2-9]")),
                 because: EventCause("the topic alias is unknown or too high", "MaxTopicAlias"))
             return nil
         }
         if !packet.topic.isEmpty {
-            while cold.inboundAliases.count < alias { cold.inboundAliases.append([]) }
-            cold.inboundAliases[alias - 1] = [UInt8](named)
+            cold.inboundAliases.set(alias, to: named)
             return named
         }
         aliasTopic.removeAll()
-        aliasTopic.append(cold.inboundAliases[alias - 1])
+        aliasTopic.append(cold.inboundAliases[alias])
         return aliasTopic.bytes
     }
 
@@ -200,7 +191,7 @@ extension Worker {
         /// The query to the authorizer failed.
         case accessFailed
         /// Not a rejection: the packet is waiting for the authorizer.
-        case asked
+        case awaitsAuthorization
 
         var cause: EventCause {
             switch self {
@@ -211,7 +202,7 @@ extension Worker {
             case .retainNotSupported: EventCause("retained messages are disabled", "RetainEnabled")
             case .payloadFormatInvalid:
                 EventCause("the payload is not UTF-8", "PayloadFormatValidationEnabled")
-            case .accessFailed, .asked:
+            case .accessFailed, .awaitsAuthorization:
                 EventCause("the permission check failed", "ByPassPermCheckError")
             }
         }
@@ -223,7 +214,7 @@ extension Worker {
             case .qosNotSupported: .qosNotSupported
             case .retainNotSupported: .retainNotSupported
             case .payloadFormatInvalid: .payloadFormatInvalid
-            case .accessFailed, .asked: .implementationSpecificError
+            case .accessFailed, .awaitsAuthorization: .implementationSpecificError
             }
         }
     }
@@ -233,7 +224,7 @@ extension Worker {
     @inline(__always)
     func refusal(
         of packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) -> PublishRefusal? {
         let settings = tenants[session.pointee.tenant]
         if Int(packet.qos.rawValue) > settings.pointee.settings.maximumQoS {
@@ -251,7 +242,7 @@ extension Worker {
             return .topicReserved
         }
         if !isWithinLimits(topic, settings) { return .topicInvalid }
-        return accessRefusal(topic, packet, session, index)
+        return accessRefusal(topic, packet, session)
     }
 
     @inline(__always)
@@ -275,9 +266,9 @@ extension Worker {
     /// dropped and the connection stays open even if the protocol cannot report the drop.
     private func refusePublish(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ refusal: PublishRefusal,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) {
-        if refusal == .asked { return }
+        if refusal == .awaitsAuthorization { return }
         let name = String(
             decoding: UnsafeRawBufferPointer(rebasing: topic[2...]), as: UTF8.self)
         let qos = Int(packet.qos.rawValue)
@@ -298,9 +289,9 @@ extension Worker {
         let announced = refusal == .qosNotSupported || refusal == .retainNotSupported
         let is5 = session.pointee.windows.version == .v5
         if packet.qos != .atMostOnce, is5 && !announced || staysConnected {
-            guard let serial = openPublish(packet, session, index) else { return }
+            guard let serial = openPublish(packet, session) else { return }
             if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
-            completePublish(serial, is5 ? refusal.reasonCode : .success, session, index)
+            completePublish(serial, is5 ? refusal.reasonCode : .success, session)
             return
         }
         let event: DisconnectEvent =
@@ -308,17 +299,16 @@ extension Worker {
             case .notAuthorized, .accessFailed:
                 .noPubPermission(topic: name, qos: qos, retain: packet.retain)
             case .topicInvalid, .topicReserved: .invalidTopic(topic: name)
-            case .qosNotSupported, .retainNotSupported, .payloadFormatInvalid, .asked:
+            case .qosNotSupported, .retainNotSupported, .payloadFormatInvalid, .awaitsAuthorization:
                 .protocolViolation(statement: "\(refusal)")
             }
-        disconnect(session, index, refusal.reasonCode, .disconnect(event), because: refusal.cause)
+        disconnect(session, refusal.reasonCode, .disconnect(event), because: refusal.cause)
     }
 
     /// Counts and reports, by tenant and reason, an incoming message that is dropped.
     func dropIncoming(
         _ reason: DropReason, _ packet: PublishPacket, _ topic: @autoclosure () -> String,
-        _ session: UnsafeMutablePointer<Session>,
-        because cause: @autoclosure () -> EventCause? = nil
+        _ session: SessionHandle, because cause: @autoclosure () -> EventCause? = nil
     ) {
         let size = Int(packet.payload.count)
         let kind: EventKind =
@@ -342,8 +332,7 @@ extension Worker {
     }
 
     private func exceedsRate(
-        _ packet: PublishPacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ packet: PublishPacket, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Bool {
         let limit = tenants[session.pointee.tenant].pointee.settings.publishesPerSecond
         let cold = coldState(session)
@@ -353,20 +342,18 @@ extension Worker {
         if cold.publishBucket.take(1, TokenRate(perSecond: limit), now: now) { return false }
         discard(packet, bytes, limit, session)
         if session.pointee.windows.version == .v5 {
-            disconnect(
-                session, index, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
+            disconnect(session, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
         } else {
             // MQTT 3.x cannot report this error. Close the connection without an acknowledgement,
             // so that no message is lost silently.
-            end(session, index, .disconnect(.exceedPubRate(limit: limit)))
+            closeConnection(session, .disconnect(.exceedPubRate(limit: limit)))
         }
         return true
     }
 
     /// Counts and reports the message that exceeded the rate limit.
     private func discard(
-        _ packet: PublishPacket, _ bytes: RawSpan, _ limit: Int,
-        _ session: UnsafeMutablePointer<Session>
+        _ packet: PublishPacket, _ bytes: RawSpan, _ limit: Int, _ session: SessionHandle
     ) {
         let topic = bytes.array(packet.topic)
         countDrop(.publishRate, kind: .discard, session.pointee.tenant) {
@@ -381,13 +368,11 @@ extension Worker {
 
     /// Opens the inbound window entry for a QoS 1 or 2 PUBLISH and returns its serial. Returns nil
     /// if there is nothing to publish.
-    func openPublish(
-        _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> UInt32? {
-        let limit = receiveLimit(session)
+    func openPublish(_ packet: PublishPacket, _ session: SessionHandle) -> UInt32? {
+        let limit = session.pointee.receiveLimit
         var resumed = 0
         if session.pointee.windows.isStored, session.pointee.windows.inbound.unreleased.count > 0 {
-            guard settleResumed(packet, session, index) else { return nil }
+            guard settleResumed(packet, session) else { return nil }
             resumed = resumedCount(session)
         }
         let verdict = session.pointee.windows.receivePublish(
@@ -395,16 +380,15 @@ extension Worker {
             readAt: LatencyMetrics.stamp(now))
         switch verdict {
         case .publish(let serial, let isLast):
-            if isLast { pauseAtWindow(session, index) }
+            if isLast { pauseAtWindow(session) }
             return serial
         case .respondToRepeat:
-            sendAcknowledgement(
-                .pubrec, session, packetID: packet.packetID, reasonCode: .success)
+            sendAcknowledgement(.pubrec, session, packetID: packet.packetID, reasonCode: .success)
         case .ignoreRepeat: break
-        case .identifierInUse(let serial): refuseIdentifier(serial, session, index)
+        case .identifierInUse(let serial): refuseIdentifier(serial, session)
         case .exceedsReceiveMaximum:
             disconnect(
-                session, index, .receiveMaximumExceeded,
+                session, .receiveMaximumExceeded,
                 .disconnect(.exceedReceivingLimit(limit: limit)))
         }
         return nil
@@ -412,15 +396,13 @@ extension Worker {
 
     /// Rejects a QoS 1 PUBLISH that reuses the packet identifier of an unfinished QoS 2 exchange.
     /// MQTT 5.0 has a reason code for this. 3.x has none, so the connection is closed.
-    private func refuseIdentifier(
-        _ serial: UInt32?, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func refuseIdentifier(_ serial: UInt32?, _ session: SessionHandle) {
         metrics.badPackets &+= 1
         if let serial {
-            completePublish(serial, .packetIdentifierInUse, session, index)
+            completePublish(serial, .packetIdentifierInUse, session)
         } else {
             let statement = "packet identifier in use [MQTT-2.3.1-2]"
-            end(session, index, .disconnect(.protocolViolation(statement: statement)))
+            closeConnection(session, .disconnect(.protocolViolation(statement: statement)))
         }
     }
 
@@ -429,8 +411,7 @@ extension Worker {
     /// Publishes a client's message. A retained message is committed first, and later messages on
     /// its topic wait for it.
     private func publish(
-        _ message: inout Message, _ origin: PublishOrigin,
-        from session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ message: inout Message, _ origin: PublishOrigin, from session: SessionHandle
     ) {
         guard message.retain || mustWaitForRetain(message, origin) else {
             route(&message, origin)
@@ -439,7 +420,7 @@ extension Worker {
         let publisher = message.publisherHash
         if !retain(&message, origin) {
             let key = RetainQueueKey(publisherHash: publisher, isOutbox: false)
-            retainOrder.recordPaused(ref(session, index), key)
+            retainOrder.recordPaused(session.ref, key)
             pauseInput(session, for: .openPublishes)
         }
     }
@@ -459,12 +440,12 @@ extension Worker {
         switch origin {
         case .none: break
         case .session(let ref, let serial):
-            withSession(ref) { session, index in
-                finishPublish(serial, outcome, session, index)
+            withSession(ref) { session in
+                finishPublish(serial, outcome, session)
             }
         case .batch(let ref, let serial, let count):
-            withSession(ref) { session, index in
-                finishPublish(serial, count: count, outcome, session, index)
+            withSession(ref) { session in
+                finishPublish(serial, count: count, outcome, session)
             }
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)
@@ -476,7 +457,7 @@ extension Worker {
 /// The tenant name and client id of the connection that is being read, as they appear in its
 /// messages. Looked up again for each read.
 struct PublisherNames {
-    var session: UnsafeMutablePointer<Session>?
+    var session: SessionHandle?
     var tenant = UnsafeRawBufferPointer(start: nil, count: 0)
     var clientID = UnsafeRawBufferPointer(start: nil, count: 0)
 }

@@ -19,25 +19,21 @@ extension Worker {
     /// Delivers the batch that begins at `start`. Returns the offset after it, or nil if the packet
     /// does not begin a batch.
     @inline(__always)
-    func passBatch(
-        _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) -> Int? {
+    func passBatch(_ start: PublishBatchStart, _ bytes: RawSpan, _ session: SessionHandle) -> Int? {
         guard run.isCopied, run.isOpen, start.header.type == .publish else { return nil }
-        return routeBatch(start, bytes, session, index)
+        return routeBatch(start, bytes, session)
     }
 
     @inline(never)
     private func routeBatch(
-        _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
         guard let plan = run.plan, !plan.isEmpty, run.changes == routing.changes, allowsBatching,
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
         guard run.mixesTopics || repeatsTopic(start.header, bytes, session) else { return nil }
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
-            return copyBatch(start, bytes, plan, session, index)
+            return copyBatch(start, bytes, plan, session)
         }
         guard plan.isSingleLocalGroup else { return nil }
         let turn = plan.groups[0].turn
@@ -49,14 +45,13 @@ extension Worker {
     }
 
     private func repeatsTopic(
-        _ header: FixedHeader, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
+        _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Bool {
         PublishPacket.decode(header, bytes, session.pointee.windows.version, like: run.first) != nil
     }
 
     private func copyBatch(
-        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan, _ session: SessionHandle
     ) -> Int? {
         let receivers =
             plan.ownTokens.first.map { filters.subscribers(FilterToken($0)) }
@@ -77,7 +72,7 @@ extension Worker {
             if plan.addresses.isEmpty {
                 acknowledge(packets, batch.count, session)
             } else {
-                send(packets, batch, bytes, to: plan, serial, session, index)
+                send(packets, batch, bytes, to: plan, serial, session)
             }
         }
         return batch.end
@@ -95,8 +90,7 @@ extension Worker {
     /// window later.
     func batch(
         from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int,
-        to receivers: UnsafeBufferPointer<Subscriber>, waits: Bool,
-        _ session: UnsafeMutablePointer<Session>
+        to receivers: UnsafeBufferPointer<Subscriber>, waits: Bool, _ session: SessionHandle
     ) -> PublishBatch? {
         let qos = run.first.qos
         let terms = copyTerms(receivers, session.pointee.windows.version, qos)
@@ -122,7 +116,7 @@ extension Worker {
 
     private func batch(
         from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int, sizeMax: Int, waits: Bool,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> PublishBatch {
         let version = session.pointee.windows.version
         let qos = run.first.qos
@@ -162,12 +156,10 @@ extension Worker {
         return batch
     }
 
-    private func publishRoom(
-        _ qos: QoS, waits: Bool, _ session: UnsafeMutablePointer<Session>
-    ) -> Int {
+    private func publishRoom(_ qos: QoS, waits: Bool, _ session: SessionHandle) -> Int {
         min(
             session.pointee.windows.publishRoom(
-                qos, limit: receiveLimit(session), waits: waits),
+                qos, limit: session.pointee.receiveLimit, waits: waits),
             PacketIDOffsets.countMax)
     }
 
@@ -178,7 +170,7 @@ extension Worker {
     ) -> BatchCopyLimits? {
         var terms = BatchCopyLimits()
         for receiver in receivers {
-            let session = sessions[pointer: receiver.session]
+            let session = sessions[receiver.session]
             let options = SubscriptionOptions(rawValue: receiver.options)
             guard session.pointee.acceptsPlainCopies, receiver.subscriptionID == 0,
                 !options.noLocal,
@@ -200,7 +192,7 @@ extension Worker {
     ) {
         guard let bytes = packets.baseAddress else { return }
         for receiver in receivers {
-            let session = sessions[pointer: receiver.session]
+            let session = sessions[receiver.session]
             let destination = output.reserve(packets.count, session)
             destination.copyMemory(from: bytes, byteCount: packets.count)
             if qos != .atMostOnce {
@@ -222,9 +214,7 @@ extension Worker {
     }
 
     /// Sends a PUBACK or PUBREC for each packet, after its receivers have it.
-    func acknowledge(
-        _ packets: UnsafeRawBufferPointer, _ count: Int, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func acknowledge(_ packets: UnsafeRawBufferPointer, _ count: Int, _ session: SessionHandle) {
         let qos = run.first.qos
         // If earlier publishes are pending, these were entered into the window behind them and are
         // acknowledged in order later.
@@ -233,8 +223,7 @@ extension Worker {
             packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
         }
         metrics.latency.countImmediateAcknowledgements(count)
-        events.count(
-            qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant, by: count)
+        events.count(qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant, by: count)
     }
 
     // MARK: Other workers
@@ -255,18 +244,18 @@ extension Worker {
     /// It is acknowledged as so many messages.
     private func send(
         _ packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
-        to plan: RoutePlan, _ serial: UInt32,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        to plan: RoutePlan, _ serial: UInt32, _ session: SessionHandle
     ) {
         let version = session.pointee.windows.version
-        var groups = FanOutProgress(
-            origin: .batch(ref(session, index), serial: serial, count: UInt32(batch.count)),
+        var progress = FanOutProgress(
+            origin: .batch(session.ref, serial: serial, count: UInt32(batch.count)),
             waits: run.first.qos != .atMostOnce)
         withCommonMessage(bytes, session) { message in
             for other in plan.addresses {
                 let tokens = UnsafeBufferPointer(rebasing: plan.otherTokens[other.tokenRange])
-                sendDelivery(tokens, to: other.address, flags: .batch, count: batch.count, &groups)
-                {
+                sendDelivery(
+                    tokens, to: other.address, flags: .batch, count: batch.count, &progress
+                ) {
                     $0.append(count: EncodedPublishBatch.size(message, packets)) {
                         EncodedPublishBatch.write(packets, batch, message, version, to: $0)
                     }
@@ -278,7 +267,7 @@ extension Worker {
     /// Calls `body` with the fields that all packets of the batch share, as a message with the
     /// topic of `run.first` and without payload.
     func withCommonMessage(
-        _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>, _ body: (inout Message) -> Void
+        _ bytes: RawSpan, _ session: SessionHandle, _ body: (inout Message) -> Void
     ) {
         let topic = prefixedTopic(run.first, bytes)
         withMessage(run.first, nil, topic, bytes, session) { message in

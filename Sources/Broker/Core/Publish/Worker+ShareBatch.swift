@@ -15,17 +15,16 @@ extension Worker {
     /// Delivers the next packets to the next member in the rotation. Returns the offset after them,
     /// or nil if they must be processed one by one.
     func shareBatch(
-        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan,
-        _ session: UnsafeMutablePointer<Session>
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan, _ session: SessionHandle
     ) -> Int? {
         let qos = run.first.qos
         let tenant = session.pointee.tenant
-        guard !isDiverted(session.pointee.publisherHash, tenant, plan, plan.groups[0]),
+        guard !groupOrder.isDiverted(session.pointee.publisherHash, tenant, plan, plan.groups[0]),
             let member = nextMember(qos, tenant, plan, 0)
         else { return nil }
         let token = FilterToken(member.token)
         guard let index = filters.subscribers(token).first?.session,
-            let share = sessions[pointer: index].pointee.cold?.share,
+            let share = sessions[index].pointee.cold?.share,
             let membership = share.membership(slot: token.slot)
         else { return nil }
         var subscriber = Subscriber(
@@ -38,7 +37,7 @@ extension Worker {
                 waits: false, session)
             guard let batch else { return nil }
             plan.groups[0].turn.giveMore(batch.count - 1)
-            let first = sessions[pointer: index].pointee.windows.outbound.next
+            let first = sessions[index].pointee.windows.outbound.next
             bytes.withUnsafeBytes {
                 let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
                 copy(packets, batch.count, qos, session.pointee.tenant, to: receiver)
@@ -47,7 +46,7 @@ extension Worker {
                     keep(
                         SharedInFlightBatch(
                             membership: membership, first: first, count: batch.count, block: block,
-                            isRecord: false), share, sessions[pointer: index])
+                            isRecord: false), share, sessions[index])
                 }
                 acknowledge(packets, batch.count, session)
             }
@@ -70,7 +69,7 @@ extension Worker {
     /// connection ends before it acknowledges them.
     private func block(
         of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> SharedBlock {
         let version = session.pointee.windows.version
         var block: SharedBlock?

@@ -25,21 +25,19 @@ struct ReplayTable {
 
     // MARK: Start and end
 
-    mutating func start(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    mutating func start(_ task: ReplayTask, _ session: SessionHandle) {
         session.pointee.flags.insert(.replays)
         entries[session.pointee.generation, default: Entry()].active.append(task)
     }
 
-    mutating func finish(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    mutating func finish(_ task: ReplayTask, _ session: SessionHandle) {
         guard var entry = entries.removeValue(forKey: session.pointee.generation) else { return }
         entry.active.removeAll { $0 === task }
         keepIfNeeded(entry, session)
     }
 
     /// Cancels and returns the replays of `filters`. Returns nil if the session has no entry.
-    mutating func cancel(
-        _ filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>
-    ) -> [ReplayTask]? {
+    mutating func cancel(_ filters: Set<[UInt8]>, _ session: SessionHandle) -> [ReplayTask]? {
         guard session.pointee.flags.contains(.replays),
             var entry = entries.removeValue(forKey: session.pointee.generation)
         else { return nil }
@@ -56,7 +54,7 @@ struct ReplayTable {
     }
 
     /// Removes the session's entry if it has no replay. Called when a control packet has finished.
-    mutating func releaseIfIdle(_ session: UnsafeMutablePointer<Session>) {
+    mutating func releaseIfIdle(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.replays),
             let entry = entries.removeValue(forKey: session.pointee.generation)
         else { return }
@@ -64,13 +62,13 @@ struct ReplayTable {
     }
 
     /// Removes the entry of a session that is closing.
-    mutating func remove(_ session: UnsafeMutablePointer<Session>) {
+    mutating func remove(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.replays) else { return }
         session.pointee.flags.remove(.replays)
         entries[session.pointee.generation] = nil
     }
 
-    private mutating func keepIfNeeded(_ entry: Entry, _ session: UnsafeMutablePointer<Session>) {
+    private mutating func keepIfNeeded(_ entry: Entry, _ session: SessionHandle) {
         if entry.active.isEmpty, !session.pointee.pause.isFor(.busy) {
             session.pointee.flags.remove(.replays)
         } else {
@@ -81,7 +79,7 @@ struct ReplayTable {
     // MARK: Flow control
 
     /// Returns the most messages that the session's pages in flight can contain.
-    func requestedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
+    func requestedCount(_ session: SessionHandle) -> Int {
         entries[session.pointee.generation]?.requestedCount ?? 0
     }
 
@@ -99,12 +97,12 @@ struct ReplayTable {
         entries[task.session.generation]?.waitingForPages.append(task)
     }
 
-    func hasWaitingForPages(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func hasWaitingForPages(_ session: SessionHandle) -> Bool {
         entries[session.pointee.generation]?.waitingForPages.isEmpty == false
     }
 
     /// `hasWaitingForPages` must be true.
-    mutating func nextWaitingForPages(_ session: UnsafeMutablePointer<Session>) -> ReplayTask? {
+    mutating func nextWaitingForPages(_ session: SessionHandle) -> ReplayTask? {
         entries[session.pointee.generation]?.waitingForPages.removeFirst()
     }
 
@@ -113,12 +111,12 @@ struct ReplayTable {
     }
 
     @inline(__always)
-    func hasWaitingForClient(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func hasWaitingForClient(_ session: SessionHandle) -> Bool {
         session.pointee.flags.contains(.replays)
             && entries[session.pointee.generation]?.waitingForClient.isEmpty == false
     }
 
-    mutating func takeWaitingForClient(_ session: UnsafeMutablePointer<Session>) -> [ReplayTask] {
+    mutating func takeWaitingForClient(_ session: SessionHandle) -> [ReplayTask] {
         defer { entries[session.pointee.generation]?.waitingForClient = [] }
         return entries[session.pointee.generation]?.waitingForClient ?? []
     }
@@ -138,7 +136,7 @@ struct ReplayTable {
 
     /// Records that a retained message was delivered live while the client was subscribing.
     mutating func recordLive(
-        _ note: LiveRetainedVersion, topicHash: UInt64, _ session: UnsafeMutablePointer<Session>
+        _ note: LiveRetainedVersion, topicHash: UInt64, _ session: SessionHandle
     ) {
         session.pointee.flags.insert(.replays)
         let generation = session.pointee.generation
@@ -152,7 +150,7 @@ struct ReplayTable {
 
     /// The hash is computed only if the session has any live copies, which is rare.
     func liveCopy(
-        topicHash: @autoclosure () -> UInt64, _ session: UnsafeMutablePointer<Session>
+        topicHash: @autoclosure () -> UInt64, _ session: SessionHandle
     ) -> LiveRetainedVersion? {
         guard let live = entries[session.pointee.generation]?.live, !live.isEmpty else {
             return nil

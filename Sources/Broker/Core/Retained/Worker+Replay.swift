@@ -10,9 +10,7 @@ import Retain
 /// later.
 extension Worker {
     /// Whether a new subscription is sent retained messages.
-    func mayReplay(
-        _ entry: SubscribeTask.Entry, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func mayReplay(_ entry: SubscribeTask.Entry, _ session: SessionHandle) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
         guard settings.retainEnabled, settings.retainedMatchesMax > 0,
             SharedName(entry.filter) == nil
@@ -26,14 +24,13 @@ extension Worker {
 
     /// Starts a replay. Earlier replays for the same filter must have been cancelled.
     func startReplay(
-        _ entry: SubscribeTask.Entry, _ holder: SubscribeTask,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ entry: SubscribeTask.Entry, _ holder: SubscribeTask, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .live else { return }
         let settings = tenants[session.pointee.tenant].pointee.settings
         let task = ReplayTask(
-            session: ref(session, index), filter: entry.filter,
-            maximumQoS: QoS(rawValue: entry.code.rawValue & 3) ?? .atMostOnce,
+            session: session.ref, filter: entry.filter,
+            maximumQoS: entry.grantedQoS,
             subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
@@ -47,7 +44,7 @@ extension Worker {
     }
 
     /// Cancels the replays for filters that were unsubscribed or subscribed to again.
-    func cancelReplays(of filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>) {
+    func cancelReplays(of filters: Set<[UInt8]>, _ session: SessionHandle) {
         guard let cancelled = replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
         resumeQueuedReplays(session)
@@ -55,7 +52,7 @@ extension Worker {
 
     /// Stops a replay from keeping the connection's input paused. Called when the replay has ended
     /// or waits for the client.
-    private func settle(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func settle(_ task: ReplayTask, _ session: SessionHandle) {
         guard let holder = task.holder else { return }
         task.holder = nil
         replaySettled(holder, session)
@@ -83,14 +80,14 @@ extension Worker {
         if task.inserting == 0, task.hasEnded { settle(task, session) }
     }
 
-    func replaySettled(_ holder: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
+    func replaySettled(_ holder: SubscribeTask, _ session: SessionHandle) {
         holder.replaying -= 1
         if holder.replaying == 0 { resumeInput(session, from: .controlPacket) }
     }
 
     /// Requests the next page, or waits. The replay waits until the client has consumed its pending
     /// messages, or for pages in flight that may use all the capacity.
-    private func requestNextPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func requestNextPage(_ task: ReplayTask, _ session: SessionHandle) {
         let room = replayRoom(session)
         guard room > 0 else {
             if task.beginVersionScan() {
@@ -112,7 +109,7 @@ extension Worker {
     }
 
     /// Resumes the replays that waited for capacity reserved by pages in flight.
-    private func resumeQueuedReplays(_ session: UnsafeMutablePointer<Session>) {
+    private func resumeQueuedReplays(_ session: SessionHandle) {
         while replays.hasWaitingForPages(session) {
             let room = replayRoom(session)
             if room > 0, room <= replays.requestedCount(session) { return }
@@ -121,9 +118,7 @@ extension Worker {
         }
     }
 
-    private func queryPage(
-        _ task: ReplayTask, _ room: Int, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func queryPage(_ task: ReplayTask, _ room: Int, _ session: SessionHandle) {
         let tenant = tenants.name(of: session.pointee.tenant)
         // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
         // requests only one message, so that it does not reserve the capacity.
@@ -136,7 +131,7 @@ extension Worker {
             tenant: tenant, filter: task.filter, cursor: task.position.cursor,
             messagesMax: UInt32(messagesMax),
             bytesMax: UInt32(WorkerLimits.retainedPageBytes), into: &query)
-        guard ask(.retain, task.position.key, .retainedMatch(task), query.array) else {
+        guard sendQuery(.retain, task.position.key, .retainedMatch(task), query.array) else {
             replayFailed(task, session)
             return
         }
@@ -158,7 +153,7 @@ extension Worker {
 
     /// Sends messages directly from the local store to the client's output, for as long as the
     /// client accepts them.
-    private func walkPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func walkPage(_ task: ReplayTask, _ session: SessionHandle) {
         let room = replayRoom(session) - replays.requestedCount(session)
         guard room > 0, let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
@@ -197,35 +192,37 @@ extension Worker {
 
     /// Whether the range of a persistent session's queue has room for replayed messages. Always
     /// true for a transient session.
-    private func mayStore(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    private func mayStore(_ session: SessionHandle) -> Bool {
         !session.pointee.windows.isStored
             || client.hasRoom(.inbox, key: InboxKeys.routingKey(sessionName(session)))
     }
 
     /// Whether another message would be sent to the client immediately.
-    private func takesMore(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.windows.queue.isEmpty && !isOutputFull(session)
+    private func takesMore(_ session: SessionHandle) -> Bool {
+        session.pointee.windows.queue.isEmpty && !session.pointee.isOutputFull
     }
 
     /// Suspends the replay until the client has consumed some messages.
-    private func wait(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func wait(_ task: ReplayTask, _ session: SessionHandle) {
         replays.waitForClient(task)
         settle(task, session)
     }
 
     /// Queries the latest version of the range at `task.survey`.
-    private func queryRangeVersion(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func queryRangeVersion(_ task: ReplayTask, _ session: SessionHandle) {
         guard let key = task.survey else { return }
         var query = ByteWriter(capacity: 64)
         RetainQuery.writeList(
             tenant: tenants.name(of: session.pointee.tenant), filter: task.filter, messagesMax: 1,
             into: &query)
-        if !ask(.retain, key, .retainedMatch(task), query.array) { replayFailed(task, session) }
+        if !sendQuery(.retain, key, .retainedMatch(task), query.array) {
+            replayFailed(task, session)
+        }
     }
 
     /// The number of messages that can be sent or queued now without reaching a limit.
-    private func replayRoom(_ session: UnsafeMutablePointer<Session>) -> Int {
-        if isOutputFull(session) { return 0 }
+    private func replayRoom(_ session: SessionHandle) -> Int {
+        if session.pointee.isOutputFull { return 0 }
         if let stored = session.pointee.stored {
             let bytesMax = min(Int(stored.limits.bytesMax) / 2, WorkerLimits.replayedBytesMax)
             let isFull = bytesMax != 0 && stored.depthEstimate.bytes > bytesMax
@@ -237,13 +234,13 @@ extension Worker {
 
     /// Replayed messages may fill only half of a session's queue. The rest is for live messages,
     /// and for messages that the client has acknowledged but the inbox has not removed yet.
-    private func replaysMax(_ session: UnsafeMutablePointer<Session>) -> Int {
+    private func replaysMax(_ session: SessionHandle) -> Int {
         let half = tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2
         return min(max(half, 1), WorkerLimits.replayedMessagesMax)
     }
 
     /// Resumes waiting replays after the client has consumed some messages.
-    func resumeReplays(_ session: UnsafeMutablePointer<Session>) {
+    func resumeReplays(_ session: SessionHandle) {
         guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
         for task in replays.takeWaitingForClient(session) { requestNextPage(task, session) }
     }
@@ -297,14 +294,13 @@ extension Worker {
     /// Continues after a page with the next page of the same range, or else with the next range if
     /// there is one.
     private func continueReplay(
-        _ task: ReplayTask, at cursor: [UInt8]?, rangeEnd: [UInt8]?,
-        _ session: UnsafeMutablePointer<Session>
+        _ task: ReplayTask, at cursor: [UInt8]?, rangeEnd: [UInt8]?, _ session: SessionHandle
     ) {
         guard task.advance(to: cursor, rangeEnd: rangeEnd) else { return endReplay(task, session) }
         requestNextPage(task, session)
     }
 
-    private func endReplay(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func endReplay(_ task: ReplayTask, _ session: SessionHandle) {
         replays.finish(task, session)
         task.hasEnded = true
         if task.inserting == 0 { settle(task, session) }
@@ -318,7 +314,7 @@ extension Worker {
 
     /// Charges the retained messages that were read to the tenant's rate limits. An overdraft
     /// affects only later requests.
-    private func meterMatches(_ page: ReplayPage, _ session: UnsafeMutablePointer<Session>) {
+    private func meterMatches(_ page: ReplayPage, _ session: SessionHandle) {
         let tenant = tenants[session.pointee.tenant]
         _ = tenant.pointee.account.force(
             .totalRetainMatchPerSeconds, page.messages,
@@ -343,7 +339,7 @@ extension Worker {
     }
 
     /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
-    private func replayFailed(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
         if !operations.hasRoomForOptionalRetry || !isRetried(.replay(task)) {
             replays.finish(task, session)
         }
@@ -370,7 +366,7 @@ extension Worker {
 
     private func replay(
         _ record: UnsafeRawBufferPointer, _ version: UInt64, _ task: ReplayTask,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) {
         var message = Message(record: record, tenant: session.pointee.tenant)
         let delivery = Delivery(
@@ -388,15 +384,13 @@ extension Worker {
         } else {
             var delivery = delivery
             delivery.isReplay = true
-            deliver(&message, delivery, to: task.session.index)
+            deliver(&message, delivery, to: session)
         }
     }
 
     /// Whether a live message has already been sent in a replay. A live message that arrives while
     /// the client is subscribing is recorded, because the replay may still find it.
-    func wasReplayed(
-        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func wasReplayed(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
         let flags = session.pointee.flags
         let isSubscribing = flags.contains(.replays) || session.pointee.pause.isFor(.busy)
         guard isSubscribing || !replayedVersions.isEmpty else { return false }
@@ -415,8 +409,7 @@ extension Worker {
     /// Whether this retained message, or a newer one on its topic, was delivered live while the
     /// client was subscribing. Otherwise records the message if its live copy may still arrive.
     private func wasDeliveredLive(
-        _ message: borrowing Message, _ version: UInt64, _ qos: QoS,
-        _ session: UnsafeMutablePointer<Session>
+        _ message: borrowing Message, _ version: UInt64, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
         let topic = message.topicName
         let live = replays.liveCopy(topicHash: hash.hash(topic), session)
@@ -432,21 +425,19 @@ extension Worker {
         return false
     }
 
-    private func replayKey(
-        _ message: borrowing Message, _ session: UnsafeMutablePointer<Session>
-    ) -> UInt64 {
+    private func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
         replayKey(hash.hash(message.topicName), session)
     }
 
-    func replayKey(_ topic: UInt64, _ session: UnsafeMutablePointer<Session>) -> UInt64 {
+    func replayKey(_ topic: UInt64, _ session: SessionHandle) -> UInt64 {
         topic
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
     /// Inserts a replayed message into the session's own queue, so that it survives a disconnect.
     private func storeReplayed(
-        _ message: inout Message, _ delivery: Delivery, _ copy: ReplayedCopy,
-        _ stored: StoredState, _ session: UnsafeMutablePointer<Session>
+        _ message: inout Message, _ delivery: Delivery, _ copy: ReplayedCopy, _ stored: StoredState,
+        _ session: SessionHandle
     ) {
         let task = copy.task
         stored.depthEstimate.add(copy.size)

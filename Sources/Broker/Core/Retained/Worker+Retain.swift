@@ -259,7 +259,7 @@ extension Worker {
             if isRetained { break }
         }
         for publisher in retainOrder.takeResumable(task.queue) {
-            withSession(publisher) { session, _ in resumeInput(session, from: .openPublishes) }
+            withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
         }
         for owner in retainOrder.removeIfEmpty(task.queue) { freeClientID(of: owner) }
     }

@@ -63,7 +63,7 @@ extension Worker {
         }
         routing.park(parked, behind: id)
         if let reading = input.reading, isRouteBacklogHigh {
-            yieldToRoutes(sessions[pointer: reading], reading)
+            yieldToRoutes(sessions[reading])
         }
     }
 

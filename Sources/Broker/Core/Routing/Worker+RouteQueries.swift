@@ -21,12 +21,12 @@ extension Worker {
         while let abandoned = routing.batchNewTopics(&exact, &wildcards, client) {
             giveUp(abandoned)
         }
-        for batch in exact.batches where !askRange(batch) { giveUp(batch) }
+        for batch in exact.batches where !queryRange(batch) { giveUp(batch) }
         for batch in wildcards.batches where !queryWildcards(batch) { giveUp(batch) }
     }
 
-    private func askRange(_ batch: TopicBatch) -> Bool {
-        ask(.dist, batch.key, .match(batch), routing.encodeQuery(batch, part: batch.part))
+    private func queryRange(_ batch: TopicBatch) -> Bool {
+        sendQuery(.dist, batch.key, .match(batch), routing.encodeQuery(batch, part: batch.part))
     }
 
     private func queryWildcards(_ batch: TopicBatch) -> Bool {
@@ -40,7 +40,7 @@ extension Worker {
 
     // MARK: Responses
 
-    func matchAnswered(_ batch: TopicBatch, _ completion: Completion, _ result: RawSpan) {
+    func handleMatchResponse(_ batch: TopicBatch, _ completion: Completion, _ result: RawSpan) {
         guard completion.status == .done, var response = MatchResponse(result),
             response.count == batch.topics.count
         else { return giveUp(batch) }
@@ -50,7 +50,7 @@ extension Worker {
                 topic, of: asked, in: batch, response, completion, result, client)
             {
             case .wait: break
-            case .nextPage(let page): if !askRange(page) { giveUp(asked.id) }
+            case .nextPage(let page): if !queryRange(page) { giveUp(asked.id) }
             case .resolved: unpark(asked.id)
             case .failed: giveUp(asked.id)
             }

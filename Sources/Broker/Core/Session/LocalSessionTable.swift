@@ -34,23 +34,23 @@ struct LocalSessionTable: ~Copyable {
 
     /// The cell must be in use.
     @inline(__always)
-    subscript(pointer index: Int32) -> UnsafeMutablePointer<Session> { slab[pointer: index] }
+    subscript(index: Int32) -> SessionHandle { SessionHandle(slab[pointer: index], at: index) }
 
     /// Returns 0 for a free cell.
     @inline(__always)
     func generation(at index: Int32) -> UInt32 { generations[Int(index)] }
 
     /// Returns the session in a cell below `cellCount`, in any phase, or nil if the cell is free.
-    func session(at cell: Int) -> UnsafeMutablePointer<Session>? {
-        generations[cell] == 0 ? nil : slab[pointer: Int32(cell)]
+    func session(at cell: Int) -> SessionHandle? {
+        generations[cell] == 0 ? nil : self[Int32(cell)]
     }
 
     /// Returns nil if the session has been removed or is closing.
-    func find(_ ref: SessionRef) -> UnsafeMutablePointer<Session>? {
+    func find(_ ref: SessionRef) -> SessionHandle? {
         guard ref.index >= 0, Int(ref.index) < generations.count,
             generations[Int(ref.index)] == ref.generation
         else { return nil }
-        let session = slab[pointer: ref.index]
+        let session = self[ref.index]
         return session.pointee.phase == .closing ? nil : session
     }
 
@@ -78,15 +78,13 @@ struct LocalSessionTable: ~Copyable {
         slab.remove(index)
     }
 
-    mutating func setNames(
-        _ names: consuming SessionNames, of session: UnsafeMutablePointer<Session>
-    ) {
+    mutating func setNames(_ names: consuming SessionNames, of session: SessionHandle) {
         nameBytes += names.byteCount - session.pointee.names.byteCount
         session.pointee.names = names
     }
 
     /// Returns the session's cold state, and allocates it on first use.
-    mutating func coldState(_ session: UnsafeMutablePointer<Session>) -> SessionColdState {
+    mutating func coldState(_ session: SessionHandle) -> SessionColdState {
         if let cold = session.pointee.cold { return cold }
         let cold = SessionColdState()
         cold.queueState = session.pointee.stored
@@ -96,7 +94,7 @@ struct LocalSessionTable: ~Copyable {
     }
 
     /// Frees the cold state of a live session if it holds only default values.
-    mutating func dropColdStateIfUnused(_ session: UnsafeMutablePointer<Session>) {
+    mutating func dropColdStateIfUnused(_ session: SessionHandle) {
         guard session.pointee.phase == .live, let cold = session.pointee.cold, cold.isUnused
         else { return }
         session.pointee.optionalState = cold.queueState.map { .stored($0) } ?? .none

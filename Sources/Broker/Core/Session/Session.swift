@@ -3,13 +3,6 @@ import Inbox
 import MQTT
 import Policy
 
-/// Identifies a session on this worker by slab index. The generation distinguishes sessions that
-/// reuse the same cell.
-struct SessionRef: Hashable, BitwiseCopyable, Sendable {
-    var index: Int32
-    var generation: UInt32
-}
-
 /// One connection and its session, stored in a cell of the worker's slab.
 ///
 /// Owned by the worker from accept until the connection has closed and nothing refers to it. The
@@ -114,6 +107,10 @@ struct Session: ~Copyable {
         /// Publishers are waiting for this session's queue to shrink; see
         /// `Worker+CleanSessionBackpressure`.
         static let delaysPublishers = Flags(rawValue: 1 << 31)
+
+        mutating func set(_ flag: Flags, to isOn: Bool) {
+            if isOn { insert(flag) } else { remove(flag) }
+        }
     }
 
     /// Whether QoS 0 packets can be copied to the connection unchanged, with no authorization,
@@ -129,6 +126,11 @@ struct Session: ~Copyable {
     /// Returns a copy. Use `names` for read-only access.
     var clientID: [UInt8] { [UInt8](names.clientID) }
     var principal: [UInt8] { [UInt8](names.principal) }
+    /// The identifier of the session in events: `user/clientID`.
+    var eventID: String {
+        String(decoding: names.principal, as: UTF8.self) + "/"
+            + String(decoding: names.clientID, as: UTF8.self)
+    }
 
     init(connection: ConnectionKey, generation: UInt32, listener: UInt16, now: Instant) {
         windows = InflightWindows(

@@ -34,18 +34,30 @@ final class GroupDiversion {
     private(set) var isQueryInFlight = false
     /// The time between a response and the next query. It doubles after each query that ends no
     /// round.
-    var interval = WorkerLimits.progressInterval
+    private(set) var interval: Duration
     /// Whether the group had a member that could receive messages directly when the diversion
     /// began.
-    var isUrgent = false
+    private let isUrgent: Bool
     private var current: Round?
     private var closed: Round?
     /// Whether `closed` had no pending insert when the current query was sent.
     private var isSettled = false
 
-    init(key: UInt64, name: SessionName) {
+    init(key: UInt64, name: SessionName, hasDirectMember: Bool) {
         self.key = key
         self.name = name
+        isUrgent = hasDirectMember
+        interval = isUrgent ? WorkerLimits.progressInterval : WorkerLimits.diversionIntervalIdle
+    }
+
+    /// Called for each further message. Returns whether the interval has become shorter. If no
+    /// member could receive messages directly, ending a round is not urgent.
+    func shortenInterval(hasDirectMember: Bool) -> Bool {
+        let longest =
+            hasDirectMember ? WorkerLimits.progressIntervalMax : WorkerLimits.diversionIntervalIdle
+        guard interval > longest else { return false }
+        interval = longest
+        return true
     }
 
     var isEmpty: Bool { current == nil && closed == nil }
@@ -69,9 +81,18 @@ final class GroupDiversion {
         isQueryInFlight = true
     }
 
-    /// Handles the query's response (nil if it failed). Returns whether a round has ended.
-    func endQuery(_ progress: QueueProgress?) -> Bool {
+    /// Handles the query's response (nil if it failed).
+    func endQuery(_ progress: QueueProgress?) {
         isQueryInFlight = false
+        if !endRound(progress) {
+            interval = min(interval * 2, WorkerLimits.diversionIntervalMax)
+        } else if isUrgent {
+            interval = WorkerLimits.progressInterval
+        }
+    }
+
+    /// Drops the closed round if the queue has delivered its messages. Returns whether it did.
+    private func endRound(_ progress: QueueProgress?) -> Bool {
         guard let progress, let round = closed, isSettled else { return false }
         let target = round.target ?? progress.newestSequence
         round.target = target

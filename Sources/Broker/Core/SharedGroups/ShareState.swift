@@ -394,4 +394,15 @@ final class ShareState {
     func takeWaiting(_ number: UInt32) -> SharedInFlightMessage? {
         waiting.removeValue(forKey: number)
     }
+
+    /// Updates the session's flag `sharesFull`. The member gets nothing more from its groups while
+    /// its unacknowledged bytes are at the policy's limit, or while no packet id is free for a
+    /// lease.
+    func refreshIsFull(_ session: SessionHandle, _ policy: SessionQueuePolicy) {
+        let bytesMax = policy.sharedBytesMax
+        if runBytes >= bytesMax {
+            endRuns(unless: { session.pointee.windows.outbound.phase(of: $0) != .finished })
+        }
+        session.pointee.flags.set(.sharesFull, to: runBytes >= bytesMax || !hasLeasedID)
+    }
 }

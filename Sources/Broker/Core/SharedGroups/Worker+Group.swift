@@ -22,21 +22,17 @@ extension Worker {
 
     /// Adds the session to a group, or updates its membership. `task` waits for the response from
     /// the group's inbox.
-    func join(
-        _ task: SubscribeTask, _ position: Int, slot: UInt32?,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func join(_ task: SubscribeTask, _ position: Int, slot: UInt32?, _ session: SessionHandle) {
         let entry = task.entries[position]
-        let options = SubscriptionOptions(
-            rawValue: entry.options.rawValue & 0xFC | entry.code.rawValue & 3)
+        let options = entry.grantedOptions
         if let known = session.pointee.cold?.share?.membership(filter: entry.filter) {
             known.options = options
             known.subscriptionID = task.subscriptionID
         } else {
             let membership = membership(
-                entry.filter, slot: slot, options, task.subscriptionID, session, index)
+                entry.filter, slot: slot, options, task.subscriptionID, session)
             guard let membership else { return }
-            shareState(session, index).add(membership)
+            shareState(session).add(membership)
         }
         guard let membership = session.pointee.cold?.share?.membership(filter: entry.filter) else {
             return
@@ -44,7 +40,7 @@ extension Worker {
         task.waiting += 1
         let command = GroupJoinCommand(
             group: membership.group, member: membership.name,
-            limits: queueLimits(session.pointee.tenant).forGroup)
+            limits: tenants.queuePolicy(session.pointee.tenant).storedLimits.forGroup)
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(membership.group), .groupJoin(task, entry: position)
         ) { InboxCommand.groupJoin(command).encode(into: &$0) }
@@ -56,31 +52,28 @@ extension Worker {
 
     private func membership(
         _ filter: [UInt8], slot: UInt32?, _ options: SubscriptionOptions, _ subscriptionID: UInt32,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ session: SessionHandle
     ) -> GroupMembership? {
         guard let shared = SharedName(filter) else { return nil }
         let incarnation = session.pointee.stored?.incarnation
         let name =
             incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
-            ?? GroupMemberName.transient(
-                address, epoch, connectionToken: connectionToken(session, index))
+            ?? GroupMemberName.transient(address, epoch, connectionToken: session.token)
         return GroupMembership(
-            session: ref(session, index),
+            session: session.ref,
             group: shared.inbox(tenants.name(of: session.pointee.tenant)), name: name,
             clientID: session.pointee.clientID, incarnation: incarnation, filter: filter,
             slot: slot, options: options, subscriptionID: subscriptionID)
     }
 
-    private func shareState(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> ShareState {
+    private func shareState(_ session: SessionHandle) -> ShareState {
         let cold = coldState(session)
         if let share = cold.share { return share }
         let share = ShareState()
         cold.share = share
-        setPacing(tenants[session.pointee.tenant].pointee.settings, session)
+        session.pointee.setPacing(tenants[session.pointee.tenant].pointee.settings)
         groupMembers.armTimer(&timers, now: now)
-        groupMembers.insert(ref(session, index))
+        groupMembers.insert(session.ref)
         return share
     }
 
@@ -94,7 +87,7 @@ extension Worker {
 
     /// Grants credit to the joined groups after SUBACK was sent, so that their messages can be
     /// delivered.
-    func grantJoined(_ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
+    func grantJoined(_ task: SubscribeTask, _ session: SessionHandle) {
         guard let share = session.pointee.cold?.share else { return }
         for entry in task.entries where !entry.code.isFailure {
             guard let membership = share.membership(filter: entry.filter) else { continue }
@@ -104,7 +97,7 @@ extension Worker {
     }
 
     /// Removes the session from one group while its connection stays open.
-    func leaveGroup(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
+    func leaveGroup(_ filter: [UInt8], _ session: SessionHandle) {
         guard let share = session.pointee.cold?.share,
             let membership = share.membership(filter: filter)
         else { return }
@@ -113,23 +106,15 @@ extension Worker {
         // The member keeps the messages that it holds, whether sent or queued. This connection will
         // acknowledge them.
         for sequence in share.flights.keys.sorted() {
-            keep(&share.flights[sequence], of: membership)
+            groupAcknowledgements.endLease(&share.flights[sequence], of: membership)
         }
         for packetID in share.leased.keys.sorted() {
-            keep(&share.leased[packetID], of: membership)
+            groupAcknowledgements.endLease(&share.leased[packetID], of: membership)
         }
         for number in share.waiting.keys.sorted() {
-            keep(&share.waiting[number], of: membership)
+            groupAcknowledgements.endLease(&share.waiting[number], of: membership)
         }
         leaveWhenSettled(membership)
-    }
-
-    private func keep(_ flight: inout SharedInFlightMessage?, of membership: GroupMembership) {
-        guard let known = flight, known.membership === membership, known.sequence != 0 else {
-            return
-        }
-        acknowledge(membership, known.sequence, .acknowledged)
-        flight = known.withoutLease
     }
 
     /// Proposes the leave command after all of the member's takes and acknowledgements. The command
@@ -155,9 +140,9 @@ extension Worker {
 
     /// Leaves all groups when the connection ends. The member's unfinished messages go to other
     /// members.
-    func leaveGroups(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func leaveGroups(_ session: SessionHandle) {
         guard let share = session.pointee.cold?.share else { return }
-        groupMembers.remove(ref(session, index))
+        groupMembers.remove(session.ref)
         announceRoom(share)
         // Return the messages in the order in which they were sent.
         var runs = share.takeRuns()
@@ -173,10 +158,10 @@ extension Worker {
             share.leased.removeValue(forKey: packetID).map { endFlight($0) }
         }
         for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
-        session.pointee.stored.map { acknowledgeTransferred($0) }
+        session.pointee.stored.map { groupAcknowledgements.addTransferred($0) }
         for membership in share.removeAll() {
             if session.pointee.windows.isStored {
-                sendGroupCredit(membership, session, index, 0)
+                sendGroupCredit(membership, session, 0)
             } else {
                 leaveWhenSettled(membership)
             }
@@ -184,12 +169,12 @@ extension Worker {
     }
 
     /// Returns to its group a message that was still queued, and so unsent, when the session ended.
-    func returnQueuedToGroup(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
+    func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {
             returnToGroup(flight)
         } else {
-            acknowledge(flight.membership, flight.sequence, .released)
+            groupAcknowledgements.add(flight.membership, flight.sequence, .released)
         }
         flight.record.release()
     }
@@ -200,7 +185,7 @@ extension Worker {
     }
 
     /// Returns the batch's unacknowledged messages to the group.
-    private func endRun(_ run: SharedInFlightBatch, _ session: UnsafeMutablePointer<Session>) {
+    private func endRun(_ run: SharedInFlightBatch, _ session: SessionHandle) {
         var sequence = run.first
         func giveBack(_ message: inout Message) {
             if session.pointee.windows.outbound.phase(of: sequence) == .awaitsPuback {
@@ -243,9 +228,9 @@ extension Worker {
         guard let tenant = tenantSlot(of: message) else { return false }
         message.tenant = tenant
         let origin = PublishOrigin.group(task)
-        var groups = FanOutProgress(origin: origin, waits: true)
-        storeForGroup(&message, task.group.clientID, origin, &groups)
-        return groups.tracker != nil
+        var progress = FanOutProgress(origin: origin, waits: true)
+        storeForGroup(&message, task.group.clientID, origin, &progress)
+        return progress.tracker != nil
     }
 
     /// Handles the outcome of returning a message to its group.
@@ -266,11 +251,11 @@ extension Worker {
     /// leader may have changed.
     func regrantGroups(isTimer: Bool) {
         for ref in groupMembers.sorted {
-            withSession(ref) { session, _ in
+            withSession(ref) { session in
                 // Transferred messages may have expired unsent. The client will never acknowledge
                 // those, so acknowledge them here.
                 if isTimer, let stored = session.pointee.stored, stored.isIdle {
-                    acknowledgeTransferred(stored)
+                    groupAcknowledgements.addTransferred(stored)
                 }
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
@@ -291,20 +276,17 @@ extension Worker {
         grantGroupCredit(membership, session)
     }
 
-    private func grantGroupCredit(
-        _ membership: GroupMembership, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func grantGroupCredit(_ membership: GroupMembership, _ session: SessionHandle) {
         let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
-        sendGroupCredit(membership, session, membership.session.index, UInt32(credit))
+        sendGroupCredit(membership, session, UInt32(credit))
     }
 
     private func sendGroupCredit(
-        _ membership: GroupMembership, _ session: UnsafeMutablePointer<Session>, _ index: Int32,
-        _ credit: UInt32
+        _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32
     ) {
         let message = GroupCreditMessage(
             group: membership.group, member: membership.name,
-            connectionToken: connectionToken(session, index), credit: credit,
+            connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         guard credit == 0 else { return sendGroupCredit(message) }
         membership.finalCredit = message
@@ -333,26 +315,25 @@ extension Worker {
     /// Restores the group memberships of a resumed persistent session from one page of its
     /// subscriptions, and requests the next page.
     func restoreMemberships(
-        _ subscriptions: [StoredSubscription], skip: Int, hasMore: Bool,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ subscriptions: [StoredSubscription], skip: Int, hasMore: Bool, _ session: SessionHandle
     ) {
         for one in subscriptions where SharedName(one.filter) != nil {
             guard
                 let membership = membership(
                     one.filter, slot: nil, SubscriptionOptions(rawValue: one.options),
-                    one.subscriptionID, session, index),
+                    one.subscriptionID, session),
                 session.pointee.cold?.share?.membership(filter: one.filter) == nil
             else { continue }
             membership.isGranted = true
-            shareState(session, index).add(membership)
+            shareState(session).add(membership)
             grantGroupCredit(membership, session)
         }
         guard hasMore else { return }
         let name = sessionName(session)
         let next = skip + subscriptions.count
-        ask(
+        sendQuery(
             .inbox, InboxKeys.routingKey(name),
-            .sessionSubscriptions(ref(session, index), skip: next),
+            .sessionSubscriptions(session.ref, skip: next),
             InboxQuery.subscriptions(name, skip: UInt32(next)).encoded)
     }
 
@@ -365,25 +346,27 @@ extension Worker {
         _ message: inout Message, _ token: FilterToken, mayQueue: Bool
     ) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return false }
-        let index = subscriber.session
-        let session = sessions[pointer: index]
+        let session = sessions[subscriber.session]
         guard session.pointee.phase == .live,
             let share = session.pointee.cold?.share,
             let membership = share.membership(slot: token.slot),
-            !isAccessRevoked(session, index)
+            !isAccessRevoked(session)
         else { return false }
         let delivery = membership.delivery(message.qos, retain: message.retain)
         frames.removeAll()
         isFanOut = false
         if delivery.qos == .atMostOnce {
-            deliver(&message, delivery, to: index)
+            deliver(&message, delivery, to: session)
             return true
         }
         let record = message.record()
         let hasRoom =
-            canSendNow(session) || mayQueue && acceptsQueued(session, adding: record.count)
+            canSendNow(session)
+            || mayQueue
+                && tenants.queuePolicy(session.pointee.tenant).accepts(
+                    session, adding: record.count)
         guard hasRoom else { return false }
-        guard permitsDelivery(message, delivery.qos, session, index) else { return true }
+        guard permitsDelivery(message, delivery.qos, session) else { return true }
         if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
             return true
         }
@@ -392,12 +375,12 @@ extension Worker {
             membership: membership, sequence: 0, qos: delivery.qos, record: record)
         send(&message, delivery, flight, share, session)
         if !session.pointee.windows.queue.isEmpty {
-            delayPublisherIfNearlyFull(message, session, index)
+            delayPublisherIfNearlyFull(message, session)
         }
         return true
     }
 
-    func canSendNow(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func canSendNow(_ session: SessionHandle) -> Bool {
         session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
             && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
             && session.pointee.stored?.waiting.isEmpty != false
@@ -405,7 +388,7 @@ extension Worker {
 
     func send(
         _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
-        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+        _ share: ShareState, _ session: SessionHandle
     ) {
         guard canSendNow(session) else {
             flight.record.retain()
@@ -423,13 +406,15 @@ extension Worker {
     /// Sends a shared message to a member. The send window and the socket must have room.
     func sendShared(
         _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
-        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+        _ share: ShareState, _ session: SessionHandle
     ) {
         var delivery = delivery
         if session.pointee.windows.isStored {
             let packetID = share.nextLeasedID()
             delivery.packetID = packetID
-            guard write(&message, delivery, to: session) else { return finish(flight) }
+            guard write(&message, delivery, to: session) else {
+                return groupAcknowledgements.finish(flight)
+            }
             share.leased[packetID] = flight
             session.pointee.windows.leasedCount += 1
             if !share.hasLeasedID { session.pointee.flags.insert(.sharesFull) }
@@ -439,7 +424,7 @@ extension Worker {
         delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
         guard write(&message, delivery, to: session) else {
             session.pointee.windows.cancelNewestOutbound()
-            return finish(flight)
+            return groupAcknowledgements.finish(flight)
         }
         if flight.sequence != 0 {
             share.flights[sequence] = flight
@@ -451,56 +436,30 @@ extension Worker {
         } else {
             // A direct QoS 2 message must not go to another member once it has been sent
             // [MQTT-4.8.2-5].
-            finish(flight)
+            groupAcknowledgements.finish(flight)
         }
     }
 
     /// Keeps sent messages for the group until the member has acknowledged them. Once their size
     /// reaches the queue's byte limit, further messages go to other members.
-    func keep(
-        _ run: SharedInFlightBatch, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func keep(_ run: SharedInFlightBatch, _ share: ShareState, _ session: SessionHandle) {
         share.append(run)
-        if share.runBytes >= runBytesMax(session) { refreshSharesFull(share, session) }
+        let policy = tenants.queuePolicy(session.pointee.tenant)
+        if share.runBytes >= policy.sharedBytesMax { share.refreshIsFull(session, policy) }
     }
 
     /// Releases the kept messages that the member has acknowledged. `count` is the number of new
     /// acknowledgements.
-    func endRuns(_ count: Int, _ share: ShareState, _ session: UnsafeMutablePointer<Session>) {
+    func endRuns(_ count: Int, _ share: ShareState, _ session: SessionHandle) {
         share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
-        if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
-    }
-
-    /// Updates `sharesFull`. The member gets nothing more from its groups while its unacknowledged
-    /// bytes are at the queue's byte limit, or while no packet id is free for a lease.
-    private func refreshSharesFull(
-        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
-    ) {
-        let bytesMax = runBytesMax(session)
-        if share.runBytes >= bytesMax {
-            share.endRuns(unless: {
-                session.pointee.windows.outbound.phase(of: $0) != .finished
-            })
+        if session.pointee.flags.contains(.sharesFull) {
+            share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
         }
-        if share.runBytes >= bytesMax || !share.hasLeasedID {
-            session.pointee.flags.insert(.sharesFull)
-        } else {
-            session.pointee.flags.remove(.sharesFull)
-        }
-    }
-
-    private func runBytesMax(_ session: UnsafeMutablePointer<Session>) -> Int {
-        let tenant = tenants[session.pointee.tenant]
-        return min(
-            tenant.pointee.settings.sessionQueueBytesMax,
-            tenant.pointee.settings.cleanSessionBacklogBytes)
     }
 
     /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
     /// the PUBACK is for the session's own queue.
-    func finishLeased(
-        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func finishLeased(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
         guard InboxLimits.leasedPacketIDs.contains(packetID),
             let share = session.pointee.cold?.share,
             let flight = share.leased.removeValue(forKey: packetID)
@@ -508,30 +467,19 @@ extension Worker {
         session.pointee.windows.leasedCount -= 1
         session.pointee.windows.recordFinished(1, now: now)
         flight.membership.finishedCount += 1
-        if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
-        finish(flight)
+        if session.pointee.flags.contains(.sharesFull) {
+            share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
+        }
+        groupAcknowledgements.finish(flight)
         return true
     }
 
     /// Finishes a shared message that the client has acknowledged, whatever the reason code
     /// [MQTT-4.8.2-6].
-    func finishFlight(
-        _ sequence: UInt64, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func finishFlight(_ sequence: UInt64, _ share: ShareState, _ session: SessionHandle) {
         endRuns(1, share, session)
         guard let flight = share.flights.removeValue(forKey: sequence) else { return }
         flight.membership.finishedCount += 1
-        finish(flight)
-    }
-
-    private func finish(_ flight: SharedInFlightMessage) {
-        if flight.sequence != 0 { acknowledge(flight.membership, flight.sequence, .acknowledged) }
-        flight.record.release()
-    }
-
-    /// Finishes a queued shared message that was dropped by the queue's policy.
-    func discardWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
-        guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
-        finish(flight)
+        groupAcknowledgements.finish(flight)
     }
 }

@@ -26,19 +26,19 @@ extension Worker {
             return
         }
         metrics.groupPushes &+= UInt64(push.entries.count)
-        let member = sessionRef(ofToken: push.connectionToken)
+        let member = SessionRef(token: push.connectionToken)
         if find(member) == nil { resendFinalCredit(push) }
-        withSession(member) { session, index in
+        withSession(member) { session in
             guard let share = session.pointee.cold?.share,
                 let membership = share.membership(group: push.group)
             else { return }
             // The client is no longer authorized. Disconnecting it passes its leases to other
             // members.
-            guard !isAccessRevoked(session, index) else {
-                return disconnectUnauthorized(session, index)
+            guard !isAccessRevoked(session) else {
+                return disconnectUnauthorized(session)
             }
             for entry in push.entries {
-                receiveLease(entry, push.incarnation, membership, share, session, index)
+                receiveLease(entry, push.incarnation, membership, share, session)
                 guard session.pointee.phase == .live else { return }
             }
         }
@@ -56,7 +56,7 @@ extension Worker {
 
     private func receiveLease(
         _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
-        _ share: ShareState, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ share: ShareState, _ session: SessionHandle
     ) {
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
@@ -65,11 +65,11 @@ extension Worker {
         if delivery.qos == .atMostOnce, !mustTake {
             entry.record.withUnsafeBytes { record in
                 var message = Message(record: record, tenant: session.pointee.tenant)
-                deliver(&message, delivery, to: index)
+                deliver(&message, delivery, to: session)
             }
             guard entry.sequence != 0 else { return }
             membership.finishedCount += 1
-            return acknowledge(membership, entry.sequence, .acknowledged)
+            return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
         let lease = GroupLease(
@@ -86,7 +86,7 @@ extension Worker {
             membership.openTakes += 1
             settle(lease, isGranted: true)
         } else {
-            carryOut(lease, session, index)
+            carryOut(lease, session)
         }
     }
 
@@ -132,30 +132,28 @@ extension Worker {
             return transfer(lease, incarnation)
         }
         guard let session = find(membership.session), session.pointee.phase == .live,
-            !isAccessRevoked(session, membership.session.index)
+            !isAccessRevoked(session)
         else {
             // Nothing was sent, so the message can go to another member.
-            acknowledge(membership, lease.sequence, .released)
+            groupAcknowledgements.add(membership, lease.sequence, .released)
             return
         }
-        carryOut(lease, session, membership.session.index)
+        carryOut(lease, session)
     }
 
     /// Delivers a leased message that now belongs to this member.
-    private func carryOut(
-        _ lease: GroupLease, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func carryOut(_ lease: GroupLease, _ session: SessionHandle) {
         var message = Message(
             record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
         let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
         if lease.qos == .atMostOnce {
-            deliver(&message, delivery, to: index)
-            return acknowledge(lease.membership, lease.sequence, .acknowledged)
+            deliver(&message, delivery, to: session)
+            return groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         }
         guard let share = session.pointee.cold?.share,
-            permitsDelivery(message, lease.qos, session, index)
+            permitsDelivery(message, lease.qos, session)
         else {
-            acknowledge(lease.membership, lease.sequence, .acknowledged)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             return
         }
         lease.record.retain()
@@ -209,7 +207,7 @@ extension Worker {
             if let stored {
                 stored.transferred.append((lease.membership, lease.sequence))
             } else {
-                acknowledge(lease.membership, lease.sequence, .acknowledged)
+                groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             }
         case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .rejected:
             // If the connection has closed, the taken message is leased again to the member's next
@@ -217,15 +215,15 @@ extension Worker {
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
             reportOverflow(task, 0, isOldest: false, 1)
-            acknowledge(lease.membership, lease.sequence, .acknowledged)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .expired:
             countStored(.expired, task, 1)
-            acknowledge(lease.membership, lease.sequence, .acknowledged)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .duplicate, .storedDroppingOldest, .qos0NotQueued:
             // The client's queue did not grow, so no additional client acknowledgement will release
             // this lease.
-            acknowledge(lease.membership, lease.sequence, .acknowledged)
-        case .noSession: acknowledge(lease.membership, lease.sequence, .released)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        case .noSession: groupAcknowledgements.add(lease.membership, lease.sequence, .released)
         case nil:
             // The message may already be stored. Retrying is safe, because the inbox deduplicates
             // it.
@@ -264,35 +262,10 @@ extension Worker {
 
     // MARK: Acknowledging
 
-    /// Acknowledges all leases that were transferred to the member's own inbox, so that the groups
-    /// can lease as many again.
-    func acknowledgeTransferred(_ stored: StoredState) {
-        for one in stored.transferred {
-            acknowledge(one.membership, one.sequence, .acknowledged)
-        }
-        stored.transferred.removeAll()
-    }
-
-    func acknowledge(
-        _ membership: GroupMembership, _ sequence: UInt64, _ kind: AcknowledgementKind
-    ) {
-        // An acknowledged sequence stays in `held` until the group has committed the
-        // acknowledgement, because a new leader may lease it again.
-        if kind == .released { membership.held.remove(sequence) }
-        membership.acknowledgements.append(
-            AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
-        guard !membership.isMarked else { return }
-        membership.isMarked = true
-        groupAcknowledging.append(membership)
-    }
-
     /// Called at the end of the turn. Proposes one command for each membership that has pending
     /// acknowledgements.
     func flushGroupAcknowledgements() {
-        guard !groupAcknowledging.isEmpty else { return }
-        let memberships = groupAcknowledging
-        groupAcknowledging = []
-        for membership in memberships {
+        for membership in groupAcknowledgements.take() {
             membership.isMarked = false
             flushAcknowledgements(of: membership)
             raiseCreditIfEarned(membership)

@@ -21,7 +21,7 @@ import Policy
 extension Worker {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
-        _ groups: inout FanOutProgress
+        _ progress: inout FanOutProgress
     ) {
         let group = plan.groups[index]
         guard group.memberCount > 0 else { return }
@@ -29,34 +29,34 @@ extension Worker {
             switch group.kind {
             case .ordered:
                 plan.members[plan.orderedMember(of: group, publisherHash: message.publisherHash)]
-            case .unordered: directMember(message, plan, index, groups)
+            case .unordered: directMember(message, plan, index, progress)
             }
-        guard let member else { return storeForGroup(&message, plan, group, &groups) }
+        guard let member else { return storeForGroup(&message, plan, group, &progress) }
         if member.isStored {
-            storeForMember(&message, member, of: group, plan, origin, &groups)
+            storeForMember(&message, member, of: group, plan, origin, &progress)
         } else if cluster.isLost(member.address.node) {
-            storeForGroup(&message, plan, group, &groups)
+            storeForGroup(&message, plan, group, &progress)
         } else if member.address != address {
-            sendToMember(&message, member, groupID(plan, group), &groups)
+            sendToMember(&message, member, plan.inboxID(of: group), &progress)
         } else if !deliverToMember(&message, FilterToken(member.token), mayQueue: group.isOrdered) {
-            storeForGroup(&message, plan, group, &groups)
+            storeForGroup(&message, plan, group, &progress)
         }
     }
 
     /// Returns the member of a `$share` group that gets the message directly, or nil if the message
     /// goes to the group's inbox.
     private func directMember(
-        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: FanOutProgress
+        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ progress: FanOutProgress
     ) -> PlanMember? {
         let group = plan.groups[index]
-        guard isLogged(message, groups) else {
+        guard isLogged(message, progress) else {
             // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
             return nextMember(.atMostOnce, message.tenant, plan, index)
                 ?? fallbackMember(plan, group)
         }
-        if mayBeRepeated(message, groups.origin)
-            || isDiverted(message.publisherHash, message.tenant, plan, group)
+        if progress.origin.mayRepeat(message.qos)
+            || groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
         {
             return nil
         }
@@ -73,23 +73,22 @@ extension Worker {
 
     private func storeForGroup(
         _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup,
-        _ groups: inout FanOutProgress
+        _ progress: inout FanOutProgress
     ) {
-        let id = groupID(plan, group)
+        let id = plan.inboxID(of: group)
         // Order is kept per QoS level, and QoS 2 from an outbox never goes directly to a member.
         let diverts =
-            !group.isOrdered && isLogged(message, groups) && !mayBeRepeated(message, groups.origin)
-        let round = diverts ? divert(message, plan, group, groupID: id) : nil
-        storeForGroup(&message, id, groups.origin, &groups, round: round)
-    }
-
-    /// Whether the message may be fanned out again. QoS 2 from an outbox is repeated if a range
-    /// rejects it for other receivers, or if the outbox's range gets a leader on another node
-    /// before the completion is recorded. The group's inbox deduplicates the repeat, whereas direct
-    /// delivery would pick a different member.
-    private func mayBeRepeated(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        guard message.qos == .exactlyOnce, case .outbox = origin else { return false }
-        return true
+            !group.isOrdered && isLogged(message, progress)
+            && !progress.origin.mayRepeat(message.qos)
+        var round: GroupDiversion.Round?
+        if diverts {
+            let tenant = message.tenant
+            round = groupOrder.divert(
+                message, plan, group,
+                name: SessionName(tenant: tenants.name(of: tenant), clientID: id), &timers,
+                now: now)
+        }
+        storeForGroup(&message, id, progress.origin, &progress, round: round)
     }
 
     /// Whether the message would be stored in a group's inbox or in a persistent member's inbox. If
@@ -104,7 +103,7 @@ extension Worker {
                     plan.members[
                         plan.orderedMember(of: group, publisherHash: message.publisherHash)]
                 case .unordered:
-                    isDiverted(message.publisherHash, message.tenant, plan, group)
+                    groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
                         ? nil : peekNextMember(message.qos, message.tenant, plan, index).member
                 }
             guard let member, !member.isStored, !cluster.isLost(member.address.node) else {
@@ -125,7 +124,8 @@ extension Worker {
     /// Whether a local member of an ordered group has gone or has no room in its queue.
     private func isFull(_ token: FilterToken, adding size: Int) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return true }
-        return !acceptsQueued(sessions[pointer: subscriber.session], adding: size)
+        let session = sessions[subscriber.session]
+        return !tenants.queuePolicy(session.pointee.tenant).accepts(session, adding: size)
     }
 
     /// Advances the rotation and returns the next member that can take a message. Returns nil if
@@ -159,7 +159,9 @@ extension Worker {
             guard position < near else { return (position, count, nil) }
             let member = plan.members[Int(group.firstMember) + position]
             let token = FilterToken(member.token)
-            if member.address == address ? !hasRoom(token, qos) : isBusy(member) { continue }
+            if member.address == address ? !hasRoom(token, qos) : groupOrder.isBusy(member) {
+                continue
+            }
             let needsLease = member.address != address && qos != .atMostOnce && token.hasSmallWindow
             return (position, count, needsLease ? nil : member)
         }
@@ -174,8 +176,8 @@ extension Worker {
 
     private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return false }
-        let session = sessions[pointer: subscriber.session]
-        guard session.pointee.phase == .live, !isOutputFull(session) else {
+        let session = sessions[subscriber.session]
+        guard session.pointee.phase == .live, !session.pointee.isOutputFull else {
             return false
         }
         if qos == .atMostOnce { return true }
@@ -183,23 +185,17 @@ extension Worker {
             && !session.pointee.flags.contains(.sharesFull)
     }
 
-    private func groupID(_ plan: RoutePlan, _ group: PlanGroup) -> [UInt8] {
-        InboxKeys.groupID(
-            share: group.isOrdered ? "$oshare" : "$share", group: [UInt8](plan.string(group.name)),
-            filter: [UInt8](plan.string(group.filter)))
-    }
-
     /// Stores a message in the group's inbox, whose leader finds a member that has room.
     func storeForGroup(
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
-        _ groups: inout FanOutProgress, round: GroupDiversion.Round? = nil
+        _ progress: inout FanOutProgress, round: GroupDiversion.Round? = nil
     ) {
         groupID.withUnsafeBytes { id in
             // Each member applies its own maximum QoS, subscription identifier and retain option.
             let receiver = StoredReceiver(
                 clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
                 subscriptionIDs: [])
-            storeShared(&message, receiver, source(of: origin), &groups, round: round)
+            storeShared(&message, receiver, origin.outboxSource, &progress, round: round)
         }
     }
 
@@ -208,10 +204,10 @@ extension Worker {
     /// group; otherwise this copy would be dropped as a duplicate.
     private func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
-        _ origin: PublishOrigin, _ groups: inout FanOutProgress
+        _ origin: PublishOrigin, _ progress: inout FanOutProgress
     ) {
-        let name = groupID(plan, group)
-        var source = source(of: origin)
+        let name = plan.inboxID(of: group)
+        var source = origin.outboxSource
         source?.identity &+= name.withUnsafeBytes { BucketHash.hash($0) }
         let returned =
             message.qos == .atMostOnce
@@ -224,18 +220,18 @@ extension Worker {
             clientID: plan.string(member.clientID), incarnation: member.incarnation,
             maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
             subscriptionIDs: member.subscriptionID == 0 ? [] : [member.subscriptionID])
-        storeShared(&message, receiver, source, &groups, returning: returned)
+        storeShared(&message, receiver, source, &progress, returning: returned)
     }
 
     private func storeShared(
         _ message: inout Message, _ receiver: StoredReceiver, _ source: OutboxSource?,
-        _ groups: inout FanOutProgress, returning returned: GroupReturn? = nil,
+        _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
-        if nodeLoad.isDiskFull, isDroppedOnFullDisk(message, groups) {
+        if nodeLoad.isDiskFull, isDroppedOnFullDisk(message, progress) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
-        store(&message, [receiver], source, &groups, returning: returned, round: round)
+        store(&message, [receiver], source, &progress, returning: returned, round: round)
     }
 
     // MARK: Members on other workers
@@ -247,9 +243,9 @@ extension Worker {
     /// ```
     private func sendToMember(
         _ message: inout Message, _ member: PlanMember, _ groupID: [UInt8],
-        _ groups: inout FanOutProgress
+        _ progress: inout FanOutProgress
     ) {
-        if !groups.waits, isCrowded(member.address) {
+        if !progress.waits, isCrowded(member.address) {
             return dropBeforeReceivers(.mailboxFull, message, 1)
         }
         let isOrdered = groupID.count > 2 && groupID[2] == UInt8(ascii: "o")
@@ -265,7 +261,7 @@ extension Worker {
             sendDelivery(
                 UnsafeBufferPointer(start: token, count: 1), to: member.address,
                 flags: .groupMember,
-                count: 1, &groups, returning: returned
+                count: 1, &progress, returning: returned
             ) { writer in
                 writer.append(isOrdered ? 1 : 0)
                 writer.append(lengthPrefixed16: groupID)
@@ -318,8 +314,8 @@ extension Worker {
         var message = Message(record: record, tenant: TenantSlot(0))
         guard let tenant = tenantSlot(of: message) else { return }
         message.tenant = tenant
-        var groups = FanOutProgress(origin: .none, waits: false)
-        storeForGroup(&message, [UInt8](group), .none, &groups)
+        var progress = FanOutProgress(origin: .none, waits: false)
+        storeForGroup(&message, [UInt8](group), .none, &progress)
     }
 
     /// Handles a delivery that another worker has returned. The message goes into the group's
@@ -364,9 +360,9 @@ extension Worker {
             publish.pointee.outcome = .refused(.quotaExceeded)
             return
         }
-        var groups = FanOutProgress(origin: publish.pointee.origin, waits: true)
-        groups.tracker = tracker
-        storeForGroup(&message, groupID, groups.origin, &groups)
+        var progress = FanOutProgress(origin: publish.pointee.origin, waits: true)
+        progress.tracker = tracker
+        storeForGroup(&message, groupID, progress.origin, &progress)
     }
 
     /// The slot of the tenant that is named in a message's record.

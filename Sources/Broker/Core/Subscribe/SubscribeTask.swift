@@ -20,6 +20,11 @@ final class SubscribeTask {
         /// Whether the subscription is reserved in the tenant's quota, until its range counts it.
         var isReserved = false
         var isSharedReserved = false
+
+        /// The QoS that SUBACK grants. It has no meaning if `code` is a failure.
+        var grantedQoS: QoS { QoS(rawValue: code.rawValue & 3) ?? .atMostOnce }
+        /// The requested options, with the granted QoS in place of the requested one.
+        var grantedOptions: SubscriptionOptions { options.with(maximumQoS: grantedQoS) }
     }
 
     let session: SessionRef
@@ -103,5 +108,13 @@ final class IntentTask {
     init(_ message: IntentReadyMessage, isOwn: Bool) {
         self.message = message
         self.isOwn = isOwn
+    }
+}
+
+extension SubscriptionOptions {
+    func with(maximumQoS: QoS) -> SubscriptionOptions {
+        SubscriptionOptions(
+            maximumQoS: maximumQoS, noLocal: noLocal, retainAsPublished: retainAsPublished,
+            retainHandling: retainHandling)
     }
 }

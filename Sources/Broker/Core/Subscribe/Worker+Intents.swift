@@ -55,7 +55,7 @@ extension Worker {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
                 let tenant = tenants.register(name)
             else { return }
-            let limits = queueLimits(tenant).forGroup
+            let limits = tenants.queuePolicy(tenant).storedLimits.forGroup
             command = .groupJoin(GroupJoinCommand(group: group, member: member, limits: limits))
         }
         task.waiting += 1

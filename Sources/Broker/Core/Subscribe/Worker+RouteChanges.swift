@@ -69,7 +69,7 @@ extension Worker {
         }
         // A rejection by a full group is final. Any other failure is retried.
         if code?.isDone != true, code != .groupFull { deferIntents(task, [position]) }
-        withSession(task.session) { session, _ in
+        withSession(task.session) { session in
             if task.isSubscribe || code?.isDone == true {
                 reportRoute(task, position, session)
             } else {
@@ -79,7 +79,7 @@ extension Worker {
         arrived(task)
     }
 
-    func reportLeftBehind(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
+    func reportLeftBehind(_ filter: [UInt8], _ session: SessionHandle) {
         report(.unmatchError, session) {
             .dist(
                 .unmatchError(

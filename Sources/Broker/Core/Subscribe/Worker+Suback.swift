@@ -11,7 +11,7 @@ extension Worker {
         removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {
-                withSession(task.session) { session, _ in grantJoined(task, session) }
+                withSession(task.session) { session in grantJoined(task, session) }
             }
             return admin.respond(ticket, task)
         }
@@ -20,9 +20,9 @@ extension Worker {
         // group anyway.
         if find(task.session) == nil { deferIntents(task, refused) }
         completeIntents(task)
-        withSession(task.session) { session, index in
+        withSession(task.session) { session in
             if refused.isEmpty {
-                respond(task.origin ?? task, session, index)
+                respond(task.origin ?? task, session)
             } else {
                 rollBackRejected(refused, of: task, session)
             }
@@ -32,7 +32,7 @@ extension Worker {
     /// Removes the filters that a full group rejected from a persistent session's inbox, before
     /// SUBACK reports the rejection.
     private func rollBackRejected(
-        _ refused: [Int], of task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
+        _ refused: [Int], of task: SubscribeTask, _ session: SessionHandle
     ) {
         let removal = SubscribeTask(
             session: task.session, packetID: task.packetID, isSubscribe: false)
@@ -51,15 +51,13 @@ extension Worker {
         complete(IntentTask(message, isOwn: true))
     }
 
-    func respond(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func respond(_ task: SubscribeTask, _ session: SessionHandle) {
         let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
         if !task.isSubscribe, hasFailed, version != .v5 {
             // An MQTT 3.x UNSUBACK has no reason codes and would report success, so disconnect
             // instead.
-            end(session, index, .disconnect(.inboxTransientError(reason: "unsubscribe")))
+            closeConnection(session, .disconnect(.inboxTransientError(reason: "unsubscribe")))
             return
         }
         let packet = SubackPacket(
@@ -71,7 +69,7 @@ extension Worker {
         }
         guard isSent else {
             disconnect(
-                session, index, .implementationSpecificError,
+                session, .implementationSpecificError,
                 .disconnect(.protocolViolation(statement: "response exceeds Maximum Packet Size")))
             return
         }
@@ -89,16 +87,14 @@ extension Worker {
         let latest = changed.reversed().filter { filters.insert($0.filter).inserted }
         cancelReplays(of: filters, session)
         if task.isSubscribe {
-            for entry in latest.reversed() { startReplay(entry, task, session, index) }
+            for entry in latest.reversed() { startReplay(entry, task, session) }
         }
         replaySettled(task, session)
     }
 
     /// Logs the rejected filters, except those that the access rules denied, which
     /// `reportDisallowed` has logged.
-    private func reportRefusedFilters(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
             let exhausted = task.refusedFor ?? task.exhausted
             let cause = Self.filterRefusalCause(entry.code, exhausted: exhausted)
@@ -133,9 +129,7 @@ extension Worker {
         return causes[code] ?? EventCause("storage or the permission check did not respond")
     }
 
-    private func reportResponse(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func reportResponse(_ task: SubscribeTask, _ session: SessionHandle) {
         raiseSubscriptionChange(task, session)
         let filters = { task.entries.map { String(decoding: $0.filter, as: UTF8.self) } }
         if task.isSubscribe {

@@ -17,28 +17,25 @@ import Policy
 /// The connection's input is paused until SUBACK is sent, so that changes to one filter stay in
 /// order.
 extension Worker {
-    func handleSubscribe(
-        _ packet: SubscribePacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
-    ) {
+    func handleSubscribe(_ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant].pointee.settings
         if packet.entryCount > settings.topicFiltersPerSubscribeMax {
             disconnect(
-                session, index, .quotaExceeded,
+                session, .quotaExceeded,
                 .disconnect(
                     .tooLargeSubscription(
                         max: settings.topicFiltersPerSubscribeMax, actual: packet.entryCount)))
             return
         }
         let task = SubscribeTask(
-            session: ref(session, index), packetID: packet.packetID, isSubscribe: true,
+            session: session.ref, packetID: packet.packetID, isSubscribe: true,
             subscriptionID: packet.subscriptionID)
         var position = 0
         while let entry = packet.next(bytes, &position) {
-            let code = authorize(entry, packet, bytes, settings, session, index)
-            if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session, index) { return }
+            let code = authorize(entry, packet, bytes, settings, session)
+            if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return }
             if contradictsConnack(code, session) {
-                refuseContradiction(code, bytes.array(entry.filter), session, index)
+                refuseContradiction(code, bytes.array(entry.filter), session)
                 return
             }
             task.entries.append(
@@ -46,20 +43,20 @@ extension Worker {
                     filter: bytes.array(entry.filter), options: options(of: entry, bytes, session),
                     code: code))
         }
-        guard queryFilterPermissions(task, session, index) else { return }
+        guard queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)
         if session.pointee.windows.isStored {
-            subscribeStored(task, session, index)
+            subscribeStored(task, session)
         } else {
-            subscribeTransient(task, session, index)
+            subscribeTransient(task, session)
         }
     }
 
     /// A bridge must not get its own messages back, and must see which ones are retained.
     private func options(
-        of entry: SubscribeEntry, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
+        of entry: SubscribeEntry, _ bytes: RawSpan, _ session: SessionHandle
     ) -> SubscriptionOptions {
         guard session.pointee.agreed.isBridge else { return entry.options }
         return SubscriptionOptions(
@@ -71,8 +68,7 @@ extension Worker {
     /// Closes the connection and returns true if a topic filter violates the protocol's syntax
     /// [MQTT-4.8.0-1].
     func disconnectIfMalformed(
-        _ filter: ByteRange, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ filter: ByteRange, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Bool {
         do throws(TopicFault) {
             _ = try TopicFilter.parse(bytes, filter, .protocolLimits)
@@ -83,7 +79,7 @@ extension Worker {
             let text = "malformed topic filter: \(error.what)"
             let name = String(decoding: bytes.array(filter), as: UTF8.self)
             disconnect(
-                session, index, error == .empty ? .protocolError : .malformedPacket,
+                session, error == .empty ? .protocolError : .malformedPacket,
                 .disconnect(.malformedTopicFilter(filter: name)), reason: text,
                 because: EventCause(text))
             return true
@@ -93,7 +89,7 @@ extension Worker {
     /// The SUBACK code of one filter, based on the checks that can run before any state changes.
     private func authorize(
         _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
-        _ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ settings: TenantSettings, _ session: SessionHandle
     ) -> ReasonCode {
         if isInUse(packet.packetID, session) { return .packetIdentifierInUse }
         if packet.subscriptionID != 0, !settings.subscriptionIdentifierEnabled {
@@ -119,25 +115,21 @@ extension Worker {
             entry.options.maximumQoS, QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce)
         let code = ReasonCode.granted(qos)
         let inner = bytes.extracting(filter.filter.range)
-        return permitsSubscribe(inner, qos, isShared: filter.share != .none, session, index)
+        return permitsSubscribe(inner, qos, isShared: filter.share != .none, session)
             ? code : .notAuthorized
     }
 
     /// Whether one of the client's publishes is still using this packet ID. Always false in MQTT
     /// 3.x, which has no reason code for it. An ID left open by an earlier connection counts only
     /// once the client has resumed that exchange.
-    func isInUse(
-        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    func isInUse(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
         session.pointee.windows.version == .v5
             && session.pointee.windows.inbound.isOpen(packetID)
             && session.pointee.stored?.resumedIDs.contains(packetID) != true
     }
 
     /// Whether the client is using a feature that CONNACK declared unsupported.
-    private func contradictsConnack(
-        _ code: ReasonCode, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func contradictsConnack(_ code: ReasonCode, _ session: SessionHandle) -> Bool {
         let flags = session.pointee.flags
         return code == .wildcardSubscriptionsNotSupported && flags.contains(.announcedNoWildcards)
             || code == .sharedSubscriptionsNotSupported && flags.contains(.announcedNoShares)
@@ -146,22 +138,19 @@ extension Worker {
     }
 
     private func refuseContradiction(
-        _ code: ReasonCode, _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ code: ReasonCode, _ filter: [UInt8], _ session: SessionHandle
     ) {
         let event: DisconnectEvent =
             code == .subscriptionIdentifiersNotSupported
             ? .protocolViolation(statement: "subscription: \(code)")
             : .invalidTopicFilter(filter: String(decoding: filter, as: UTF8.self))
         disconnect(
-            session, index, code, .disconnect(event),
+            session, code, .disconnect(event),
             because: Self.filterRefusalCause(code, exhausted: nil))
     }
 
     /// Reports the filters that the access rules denied.
-    func reportDisallowed(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func reportDisallowed(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code == .notAuthorized {
             if task.isSubscribe {
                 report(.subActionDisallow, session) {

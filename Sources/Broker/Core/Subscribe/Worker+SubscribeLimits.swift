@@ -11,8 +11,7 @@ extension Worker {
 
     /// Rejects the filters that exceed one of the tenant's rate limits.
     func limitSubscribing(
-        _ task: SubscribeTask, _ settings: TenantSettings,
-        _ session: UnsafeMutablePointer<Session>
+        _ task: SubscribeTask, _ settings: TenantSettings, _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
         let rate: ResourceType =
@@ -48,9 +47,7 @@ extension Worker {
 
     /// Applies the tenant's unsubscribe rate limit. Returns false if it closed an MQTT 3.x
     /// connection, whose UNSUBACK has no reason codes.
-    func limitUnsubscribing(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func limitUnsubscribing(_ task: SubscribeTask, _ session: SessionHandle) -> Bool {
         let rate: ResourceType =
             session.pointee.windows.isStored
             ? .totalPersistentUnsubscribePerSecond : .totalTransientUnsubscribePerSecond
@@ -58,7 +55,7 @@ extension Worker {
         task.refusedFor = rate
         reportExhausted(rate, session)
         guard session.pointee.windows.version == .v5 else {
-            end(session, index, .disconnect(.resourceThrottled(reason: rate.name)))
+            closeConnection(session, .disconnect(.resourceThrottled(reason: rate.name)))
             return false
         }
         for position in task.entries.indices where !task.entries[position].code.isFailure {
@@ -76,9 +73,7 @@ extension Worker {
 
     /// Counts a transient session's new subscription against the tenant's quotas. Returns the
     /// exhausted quota, or nil on success.
-    func takeSubscription(
-        _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>
-    ) -> ResourceType? {
+    func takeSubscription(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
         let tenant = session.pointee.tenant
         guard take(.totalTransientSubscriptions, 1, tenant) else {
             return .totalTransientSubscriptions
@@ -91,7 +86,7 @@ extension Worker {
         return nil
     }
 
-    func giveBackSubscription(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
+    func giveBackSubscription(_ filter: [UInt8], _ session: SessionHandle) {
         tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
         if Self.isShared(filter) {
             tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
@@ -102,7 +97,7 @@ extension Worker {
     /// false if the quota is exhausted, in which case the filter can only replace an existing
     /// subscription.
     func reserveSubscription(
-        _ task: SubscribeTask, _ position: Int, _ session: UnsafeMutablePointer<Session>
+        _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
     ) -> Bool {
         let tenant = session.pointee.tenant
         let settings = tenants[tenant]

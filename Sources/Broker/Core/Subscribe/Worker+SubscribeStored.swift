@@ -9,9 +9,7 @@ import Policy
 /// If any participant fails along the way, the inbox's leader has the intent executed. See
 /// `receiveIntentReady`.
 extension Worker {
-    func subscribeStored(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func subscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
         task.waiting = 1
         putSubscriptions(
             task, task.entries.indices.filter { !task.entries[$0].code.isFailure }, session)
@@ -30,9 +28,7 @@ extension Worker {
         arrived(task)
     }
 
-    private func putSubscriptions(
-        _ task: SubscribeTask, _ open: [Int], _ session: UnsafeMutablePointer<Session>
-    ) {
+    private func putSubscriptions(_ task: SubscribeTask, _ open: [Int], _ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant].pointee.settings
         var adding: [Int] = []
         var replacing: [Int] = []
@@ -43,8 +39,7 @@ extension Worker {
             // Save the granted QoS in the options, because the code may later be replaced by a
             // failure code.
             let entry = task.entries[position]
-            task.entries[position].options = SubscriptionOptions(
-                rawValue: entry.options.rawValue & 0xFC | entry.code.rawValue & 3)
+            task.entries[position].options = entry.grantedOptions
             let hasRoom =
                 isAdding[entry.filter] ?? reserveSubscription(task, position, session)
             isAdding[entry.filter] = hasRoom
@@ -62,8 +57,7 @@ extension Worker {
     }
 
     private func putSubscriptions(
-        _ task: SubscribeTask, _ positions: [Int], filtersMax: UInt32,
-        _ session: UnsafeMutablePointer<Session>
+        _ task: SubscribeTask, _ positions: [Int], filtersMax: UInt32, _ session: SessionHandle
     ) {
         guard !positions.isEmpty else { return }
         let name = sessionName(session)
@@ -119,7 +113,7 @@ extension Worker {
             if item.intent != 0 { changeStoredRoute(task, position, session) }
             guard !task.entries[position].code.isFailure else { continue }
             if task.isSubscribe {
-                join(task, position, slot: nil, session, task.session.index)
+                join(task, position, slot: nil, session)
             } else {
                 leaveGroup(task.entries[position].filter, session)
             }
@@ -144,7 +138,7 @@ extension Worker {
     }
 
     private func changeStoredRoute(
-        _ task: SubscribeTask, _ position: Int, _ session: UnsafeMutablePointer<Session>
+        _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
     ) {
         let entry = task.entries[position]
         let options = task.subscription(entry).options

@@ -5,9 +5,7 @@ import MQTT
 /// SUBSCRIBE for a transient session. Its filters go into the worker's filter table, and their
 /// routes name the worker as the receiver.
 extension Worker {
-    func subscribeTransient(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func subscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant].pointee.settings
         task.waiting = 1
         for position in task.entries.indices where !task.entries[position].code.isFailure {
@@ -15,13 +13,13 @@ extension Worker {
             let isFull = session.pointee.filters.count >= settings.topicFiltersPerSessionMax
             let exhausted = isFull ? nil : takeSubscription(filter, session)
             let isTaken = !isFull && exhausted == nil
-            guard isTaken || isSubscribed(filter, session, index) else {
+            guard isTaken || isSubscribed(filter, session) else {
                 if let exhausted { reportExhausted(exhausted, session) }
                 task.refusedFor = exhausted ?? task.refusedFor
                 task.entries[position].code = .quotaExceeded
                 continue
             }
-            let change = enterFilter(task.entries[position], task.subscriptionID, session, index)
+            let change = enterFilter(task.entries[position], task.subscriptionID, session)
             task.entries[position].isNew = !change.wasReplaced
             task.entries[position].isEntered = !change.wasReplaced
             if change.wasReplaced {
@@ -31,29 +29,25 @@ extension Worker {
                 metrics.subscriptions &+= 1
             }
             addRoute(task, position, change.token, session)
-            join(task, position, slot: change.token.slot, session, index)
+            join(task, position, slot: change.token.slot, session)
         }
         arrived(task)
     }
 
     /// Whether the session already has the filter, so that a new subscription only replaces it.
-    private func isSubscribed(
-        _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    private func isSubscribed(_ filter: [UInt8], _ session: SessionHandle) -> Bool {
         filter.withUnsafeBytes {
             filters.isSubscribed(
                 tenant: UInt32(bitPattern: session.pointee.tenant.index), filter: $0,
-                session: index, isMember: SharedName(filter) != nil)
+                session: session.index, isMember: SharedName(filter) != nil)
         }
     }
 
     private func enterFilter(
-        _ entry: SubscribeTask.Entry, _ subscriptionID: UInt32,
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ entry: SubscribeTask.Entry, _ subscriptionID: UInt32, _ session: SessionHandle
     ) -> FilterTable.Change {
-        let granted = entry.code.rawValue & 3
         let subscriber = Subscriber(
-            session: index, options: entry.options.rawValue & 0xFC | granted,
+            session: session.index, options: entry.grantedOptions.rawValue,
             subscriptionID: subscriptionID)
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
         return entry.filter.withUnsafeBytes { filter in
@@ -69,8 +63,7 @@ extension Worker {
     /// Adds a filter's route to dist. This is done even if another session has the filter, because
     /// that session's route may still be in flight. An existing route costs one no-op command.
     private func addRoute(
-        _ task: SubscribeTask, _ position: Int, _ token: FilterToken,
-        _ session: UnsafeMutablePointer<Session>
+        _ task: SubscribeTask, _ position: Int, _ token: FilterToken, _ session: SessionHandle
     ) {
         let route = transientRoute(
             tenants.name(of: session.pointee.tenant), task.entries[position].filter, token)
@@ -92,8 +85,8 @@ extension Worker {
     func removeRejectedFilters(_ task: SubscribeTask) {
         for entry in task.entries where entry.isEntered && entry.code.isFailure {
             guard !task.isGranted(entry.filter) else { continue }
-            withSession(task.session) { session, index in
-                _ = leaveFilter(entry.filter, session, index)
+            withSession(task.session) { session in
+                _ = leaveFilter(entry.filter, session)
             }
         }
     }

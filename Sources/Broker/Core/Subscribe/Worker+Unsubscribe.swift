@@ -6,22 +6,21 @@ import Policy
 /// Handles UNSUBSCRIBE, and removes the subscriptions of a session that ends.
 extension Worker {
     func handleUnsubscribe(
-        _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
-        _ index: Int32
+        _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: SessionHandle
     ) {
         let most = tenants[session.pointee.tenant].pointee.settings.topicFiltersPerSubscribeMax
         if packet.entryCount > most {
             disconnect(
-                session, index, .quotaExceeded,
+                session, .quotaExceeded,
                 .disconnect(.tooLargeUnsubscription(max: most, actual: packet.entryCount)))
             return
         }
         let task = SubscribeTask(
-            session: ref(session, index), packetID: packet.packetID, isSubscribe: false)
+            session: session.ref, packetID: packet.packetID, isSubscribe: false)
         let isInUse = isInUse(packet.packetID, session)
         var position = 0
         while let filter = packet.next(bytes, &position) {
-            if disconnectIfMalformed(filter, bytes, session, index) { return }
+            if disconnectIfMalformed(filter, bytes, session) { return }
             let code: ReasonCode =
                 isInUse
                 ? .packetIdentifierInUse : isFilter(bytes, filter) ? .success : .topicFilterInvalid
@@ -30,17 +29,17 @@ extension Worker {
                     filter: bytes.array(filter), options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }
-        guard queryFilterPermissions(task, session, index),
-            !disconnectIfDenied(task, session, index)
+        guard queryFilterPermissions(task, session),
+            !disconnectIfDenied(task, session)
         else {
             return
         }
-        guard limitUnsubscribing(task, session, index) else { return }
+        guard limitUnsubscribing(task, session) else { return }
         pauseInput(session, for: .controlPacket)
         if session.pointee.windows.isStored {
-            unsubscribeStored(task, session, index)
+            unsubscribeStored(task, session)
         } else {
-            unsubscribeTransient(task, session, index)
+            unsubscribeTransient(task, session)
         }
     }
 
@@ -50,28 +49,24 @@ extension Worker {
 
     /// Closes an MQTT 3.x connection whose UNSUBSCRIBE is denied, because its UNSUBACK has no
     /// reason codes. Returns whether it did.
-    private func disconnectIfDenied(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    private func disconnectIfDenied(_ task: SubscribeTask, _ session: SessionHandle) -> Bool {
         reportDisallowed(task, session)
         let isRefused = task.entries.contains {
             $0.code == .notAuthorized || $0.code == .implementationSpecificError
         }
         guard isRefused, session.pointee.windows.version != .v5 else { return false }
-        end(
-            session, index, .disconnect(.byServer),
+        closeConnection(
+            session, .disconnect(.byServer),
             because: EventCause("UNSUBSCRIBE is not permitted", "authorisation.file"))
         return true
     }
 
     // MARK: Transient sessions
 
-    func unsubscribeTransient(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func unsubscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
         task.waiting = 1
         for position in task.entries.indices where !task.entries[position].code.isFailure {
-            if leaveFilter(task.entries[position].filter, session, index) {
+            if leaveFilter(task.entries[position].filter, session) {
                 reportRoute(task, position, session)
             } else {
                 task.entries[position].code = .noSubscriptionExisted
@@ -82,14 +77,13 @@ extension Worker {
 
     /// Unsubscribes a session from a filter and from its shared group. Returns false if it was not
     /// subscribed.
-    func leaveFilter(
-        _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
+    func leaveFilter(_ filter: [UInt8], _ session: SessionHandle) -> Bool {
         leaveGroup(filter, session)
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
         let removal = filter.withUnsafeBytes {
             filters.unsubscribe(
-                tenant: tenant, filter: $0, session: index, isMember: SharedName(filter) != nil)
+                tenant: tenant, filter: $0, session: session.index,
+                isMember: SharedName(filter) != nil)
         }
         switch removal {
         case .notSubscribed: return false
@@ -102,7 +96,7 @@ extension Worker {
         return true
     }
 
-    private func forget(_ slot: UInt32, _ session: UnsafeMutablePointer<Session>) {
+    private func forget(_ slot: UInt32, _ session: SessionHandle) {
         metrics.subscriptions &-= 1
         unsubscriptions &+= 1
         if let position = session.pointee.filters.firstIndex(of: slot) {
@@ -111,34 +105,28 @@ extension Worker {
     }
 
     /// Removes one subscription of a session that is ending.
-    func dropFilter(
-        _ slot: UInt32, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    func dropFilter(_ slot: UInt32, _ session: SessionHandle) {
         metrics.subscriptions &-= 1
         if let filter = filters.filter(slot: slot)?.filter {
             giveBackSubscription([UInt8](filter), session)
         }
-        if case .last(let vacated) = filters.remove(session: index, slot: slot) {
+        if case .last(let vacated) = filters.remove(session: session.index, slot: slot) {
             removeRoute(vacated)
         }
     }
 
     // MARK: Persistent sessions
 
-    private func unsubscribeStored(
-        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func unsubscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
         let valid = task.entries.indices.filter { !task.entries[$0].code.isFailure }
         guard !valid.isEmpty else {
-            respond(task, session, index)
+            respond(task, session)
             return
         }
         removeSubscriptions(task, valid, session)
     }
 
-    func removeSubscriptions(
-        _ task: SubscribeTask, _ valid: [Int], _ session: UnsafeMutablePointer<Session>
-    ) {
+    func removeSubscriptions(_ task: SubscribeTask, _ valid: [Int], _ session: SessionHandle) {
         let name = sessionName(session)
         let command = UnsubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,

@@ -82,6 +82,9 @@ struct TenantRegistry: ~Copyable {
     /// Returns the newest settings, which the tenant's record gets at the end of the turn.
     func settings(for name: TenantName) -> TenantSettings { store.settings(for: name) }
 
+    @inline(__always)
+    func queuePolicy(_ slot: TenantSlot) -> SessionQueuePolicy { SessionQueuePolicy(cache[slot]) }
+
     func isDebugged(_ slot: TenantSlot) -> Bool {
         Int(slot.index) < cache.count && cache[slot].pointee.settings.debugModeEnabled
     }
@@ -128,7 +131,7 @@ struct TenantRegistry: ~Copyable {
     }
 
     /// Counts a new connection. Returns the exhausted resource, or nil if the connection fits.
-    func takeConnection(_ session: UnsafeMutablePointer<Session>, now: Instant) -> ResourceType? {
+    func takeConnection(_ session: SessionHandle, now: Instant) -> ResourceType? {
         let slot = session.pointee.tenant
         guard take(.totalConnectPerSecond, 1, slot, now: now) else { return .totalConnectPerSecond }
         guard take(.totalConnections, 1, slot, now: now) else { return .totalConnections }
@@ -141,7 +144,7 @@ struct TenantRegistry: ~Copyable {
     }
 
     /// Returns what `takeConnection` took, and the memory of the session's queue.
-    mutating func giveBackConnection(_ session: UnsafeMutablePointer<Session>) {
+    mutating func giveBackConnection(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
         giveBack(.totalConnections, 1, session.pointee.tenant)
@@ -150,7 +153,7 @@ struct TenantRegistry: ~Copyable {
     }
 
     /// The memory of a session without its queue. It does not change after CONNECT.
-    private static func fixedBytes(_ session: UnsafeMutablePointer<Session>) -> Int {
+    private static func fixedBytes(_ session: SessionHandle) -> Int {
         MemoryLayout<Session>.stride + session.pointee.names.clientID.count
             + session.pointee.names.principal.count
     }

@@ -36,7 +36,7 @@ extension Worker {
             budget -= 1
             if let session = sessions.session(at: Int(index)) {
                 if session.pointee.phase == .live, sweep.tenants.contains(session.pointee.tenant),
-                    !applySettings(session, index)
+                    !applySettings(session)
                 {
                     // The session's range accepts no proposals at the moment. Retry in the next
                     // turn.
@@ -51,47 +51,37 @@ extension Worker {
     }
 
     /// Returns false if the update must be retried.
-    private func applySettings(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) -> Bool {
-        guard refreshSessionSettings(session, index) else { return false }
-        if session.pointee.phase == .live { resumeOutput(session, index) }
+    private func applySettings(_ session: SessionHandle) -> Bool {
+        guard refreshSessionSettings(session) else { return false }
+        if session.pointee.phase == .live { resumeOutput(session) }
         return true
     }
 
     /// Updates the tenant settings that a connected session caches. Returns false if its range
     /// accepts no proposals at the moment.
     @discardableResult
-    func refreshSessionSettings(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    func refreshSessionSettings(_ session: SessionHandle) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
-        guard isEnabled(session.pointee.windows.version, settings) else {
+        guard settings.allows(session.pointee.windows.version) else {
             disconnect(
-                session, index, .administrativeAction,
+                session, .administrativeAction,
                 .disconnect(.kicked(kicker: "tenant settings")))
             return true
         }
         guard applyQueueLimits(session) else { return false }
-        refreshMeters(session, index)
+        refreshMeters(session)
         session.pointee.windows.receiveMaximum = min(
             session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: settings.sendWindowMax))
-        setPacing(settings, session)
+        session.pointee.setPacing(settings)
         return true
     }
 
-    func isEnabled(_ version: ProtocolVersion, _ settings: TenantSettings) -> Bool {
-        switch version {
-        case .v31: settings.mqtt31Enabled
-        case .v311: settings.mqtt311Enabled
-        case .v5: settings.mqtt5Enabled
-        }
-    }
-
     /// Sends the new queue limits of a persistent session to its inbox.
-    private func applyQueueLimits(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    private func applyQueueLimits(_ session: SessionHandle) -> Bool {
         guard let stored = session.pointee.stored, session.pointee.windows.isStored else {
             return true
         }
-        let limits = queueLimits(session.pointee.tenant)
+        let limits = tenants.queuePolicy(session.pointee.tenant).storedLimits
         if limits == stored.limits { return true }
         let name = sessionName(session)
         let command = LimitsCommand(
@@ -105,37 +95,22 @@ extension Worker {
 
     /// Sets the flags that select which of a session's bytes are metered. Sessions without limits
     /// pay nothing for metering.
-    func refreshMeters(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func refreshMeters(_ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant]
         let input =
             settings.pointee.settings.inboundBytesPerSecond
             | settings.pointee.settings.totalInboundBytesPerSecond
         let output = settings.pointee.settings.outboundBytesPerSecond
         let fanOut = settings.pointee.settings.totalTransientFanOutBytesPerSecond
-        set(.metersInput, input != 0 || tenants.hasThrottler, session)
-        set(.metersFanOut, fanOut != 0 && !session.pointee.windows.isStored, session)
         // Keep metering while the queue is not empty, so that later QoS 0 messages do not overtake
         // queued ones.
-        set(
-            .metersOutput,
-            output != 0
-                || !session.pointee.windows.queue.isEmpty
-                    && session.pointee.flags.contains(.metersOutput),
-            session)
-        if session.pointee.flags.contains(.metersOutput) {
-            coldState(session).bandwidth.index = index
-        }
-        if session.pointee.pause.isFor(.bandwidth) { inputDue(session, index) }
-        if session.pointee.flags.contains(.outputHeld) { outputDue(session, index) }
-    }
-
-    private func set(
-        _ flag: Session.Flags, _ isOn: Bool, _ session: UnsafeMutablePointer<Session>
-    ) {
-        if isOn {
-            session.pointee.flags.insert(flag)
-        } else {
-            session.pointee.flags.remove(flag)
-        }
+        let hasMeteredQueue =
+            !session.pointee.windows.queue.isEmpty && session.pointee.flags.contains(.metersOutput)
+        let isStored = session.pointee.windows.isStored
+        session.pointee.flags.set(.metersInput, to: input != 0 || tenants.hasThrottler)
+        session.pointee.flags.set(.metersFanOut, to: fanOut != 0 && !isStored)
+        session.pointee.flags.set(.metersOutput, to: output != 0 || hasMeteredQueue)
+        if session.pointee.pause.isFor(.bandwidth) { inputDue(session) }
+        if session.pointee.flags.contains(.outputHeld) { outputDue(session) }
     }
 }

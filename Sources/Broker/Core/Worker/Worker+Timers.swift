@@ -4,27 +4,25 @@ import Policy
 /// Timers: the connect timeout, keep alive, and the worker's other delayed work.
 extension Worker {
 
-    func armConnectTimer(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, at deadline: Instant
-    ) {
+    func armConnectTimer(_ session: SessionHandle, at deadline: Instant) {
         session.pointee.timer = timers.schedule(
             at: deadline,
-            token: connectionToken(session, index), kind: TimerKind.connect.rawValue)
+            token: session.token, kind: TimerKind.connect.rawValue)
     }
 
     /// Sets the connection's single timer for keep alive. Activity only updates a timestamp; the
     /// timer is rescheduled when it fires.
-    func armKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func armKeepAlive(_ session: SessionHandle) {
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
         guard session.pointee.keepAlive > 0 else { return }
         session.pointee.timer = timers.schedule(
             at: session.pointee.lastReceived + keepAliveSpan(session),
-            token: connectionToken(session, index), kind: TimerKind.keepAlive.rawValue)
+            token: session.token, kind: TimerKind.keepAlive.rawValue)
     }
 
     /// One and a half times the keep alive [MQTT-3.1.2-22].
-    private func keepAliveSpan(_ session: UnsafeMutablePointer<Session>) -> Duration {
+    private func keepAliveSpan(_ session: SessionHandle) -> Duration {
         .milliseconds(Int(session.pointee.keepAlive) * 1500)
     }
 
@@ -38,12 +36,12 @@ extension Worker {
         timers.advance(to: now)
         while let due = timers.popDue() {
             if handleTimer(due) { continue }
-            withSession(sessionRef(ofToken: due.token)) { session, index in
+            withSession(SessionRef(token: due.token)) { session in
                 session.pointee.timer = .none
                 if due.kind == TimerKind.connect.rawValue {
-                    connectTimedOut(session, index)
+                    connectTimedOut(session)
                 } else {
-                    checkKeepAlive(session, index)
+                    checkKeepAlive(session)
                 }
             }
         }
@@ -59,7 +57,7 @@ extension Worker {
         case .outbox: retryOutboxes()
         case .access: authorizationTimedOut(due.token)
         case .loginExpiry:
-            withSession(sessionRef(ofToken: due.token)) { loginExpiryTimerFired($0, $1) }
+            withSession(SessionRef(token: due.token)) { loginExpiryTimerFired($0) }
         case .overload: overloadTimerFired()
         case .retry: retryAll()
         case .heldAcknowledgements: heldAcknowledgementsTimerFired()
@@ -67,18 +65,18 @@ extension Worker {
             groupMembers.timerFired()
             regrantGroups(isTimer: true)
         case .routeLease: refuseUnleased()
-        case .cleanDelays: withSession(sessionRef(ofToken: due.token)) { checkDelays($0, $1) }
+        case .cleanDelays: withSession(SessionRef(token: due.token)) { checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
-            withSession(sessionRef(ofToken: due.token)) { outcomeTimerFired($0, $1) }
+            withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }
         case .input:
-            withSession(sessionRef(ofToken: due.token)) { inputTimerFired($0, $1) }
+            withSession(SessionRef(token: due.token)) { inputTimerFired($0) }
         case .output:
-            withSession(sessionRef(ofToken: due.token)) { outputTimerFired($0, $1) }
+            withSession(SessionRef(token: due.token)) { outputTimerFired($0) }
         case .claim:
-            withSession(sessionRef(ofToken: due.token)) { claim($0, $1) }
+            withSession(SessionRef(token: due.token)) { claim($0) }
         case .connect, .keepAlive, nil: return false
         }
         return true
@@ -87,28 +85,26 @@ extension Worker {
     /// Handles the connect timeout. If the broker is waiting for the client, the connection is
     /// closed without a response. If the client is waiting for the broker, it gets a CONNACK with
     /// an error.
-    private func connectTimedOut(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32
-    ) {
+    private func connectTimedOut(_ session: SessionHandle) {
         switch session.pointee.phase {
         case .live, .closing: break
-        case .awaitsConnect: end(session, index, .channel(.connectTimeout))
+        case .awaitsConnect: closeConnection(session, .channel(.connectTimeout))
         case .authenticating:
             guard session.pointee.pause.isFor(.busy) else {
-                end(session, index, .channel(.connectTimeout))
+                closeConnection(session, .channel(.connectTimeout))
                 return
             }
             refuseConnect(
-                session, index, .serverUnavailable,
+                session, .serverUnavailable,
                 .channel(.authError(reason: "the authenticator timed out")))
         case .claiming, .attaching:
             refuseConnect(
-                session, index, .serverUnavailable,
+                session, .serverUnavailable,
                 .disconnect(.inboxTransientError(reason: "timed out")))
         }
     }
 
-    private func checkKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    private func checkKeepAlive(_ session: SessionHandle) {
         // Keep alive does not expire while the broker has paused the client's input.
         let isOutputBacklogged = session.pointee.pause.isFor(.outputBacklog)
         if session.pointee.pause.isPaused && !isOutputBacklogged
@@ -117,10 +113,10 @@ extension Worker {
             session.pointee.lastReceived = now
         }
         if now - session.pointee.lastReceived < keepAliveSpan(session) {
-            armKeepAlive(session, index)
+            armKeepAlive(session)
         } else if now < timeoutsDeferredUntil {
             session.pointee.timer = timers.schedule(
-                at: timeoutsDeferredUntil, token: connectionToken(session, index),
+                at: timeoutsDeferredUntil, token: session.token,
                 kind: TimerKind.keepAlive.rawValue)
         } else {
             let seconds = Int(session.pointee.keepAlive)
@@ -129,7 +125,7 @@ extension Worker {
             if seconds == tenants[session.pointee.tenant].pointee.settings.keepAliveSecondsMax {
                 cause?.options = ["MaxKeepAliveSeconds"]
             }
-            disconnect(session, index, .keepAliveTimeout, event, because: cause)
+            disconnect(session, .keepAliveTimeout, event, because: cause)
         }
     }
 }

@@ -71,15 +71,11 @@ package final class Worker<Port: WorkerPort> {
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.
     var timeoutsDeferredUntil = Instant.zero
-    /// Takeovers that wait until the old connection has been read, oldest first. Each waits for at
-    /// most `WorkerLimits.evictionTimeout`.
-    var evictions: [Eviction] = []
+    var evictions = EvictionQueue()
     /// Closed connections that still own their client IDs, by connection token. Either the inbox
     /// has not confirmed the detach, or an earlier publish is unfinished. An owner resync announces
     /// them. Bounded by the pending operations and retries.
     var departing: [UInt64: OwnerAnnounceMessage] = [:]
-    /// Sessions to disconnect at the end of the turn.
-    var slowConsumers: [SessionRef] = []
 
     // Incoming publishes.
     var publisherNames = PublisherNames()
@@ -110,12 +106,13 @@ package final class Worker<Port: WorkerPort> {
     /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
     /// while `fanOuts` is not empty.
     var sliceAbove: Int
-    /// The number given to the last delivery from another worker that this worker deferred.
-    var nextFanOut: UInt32 = 0
-    /// Deliveries that their receiving worker has deferred and will acknowledge by number.
-    var deferred: [DeferredDelivery: LostDelivery] = [:]
+    var deferred = DeferredDeliveries()
     var seenSources = SeenSources(generationMax: WorkerLimits.seenSourcesMax)
-    var backpressure = Backpressure()
+
+    // Backpressure.
+    var cleanBackpressure = CleanSessionBackpressure()
+    var storedBackpressure = StoredBackpressure()
+    var pausedPublishers = PausedPublishers()
 
     // Persistent sessions.
     let inserts = InsertBatches()
@@ -130,10 +127,9 @@ package final class Worker<Port: WorkerPort> {
     var outboxRetries: [UInt64] = []
 
     // Shared groups.
-    var groupOrder = GroupOrder()
+    var groupOrder: GroupOrder
     var groupMembers = GroupMemberTable()
-    /// Memberships with acknowledgements or credit to send to the group's inbox.
-    var groupAcknowledging: [GroupMembership] = []
+    var groupAcknowledgements = GroupAcknowledgements()
     package var groupReturns = GroupReturnTable()
 
     // Retained messages.
@@ -165,6 +161,7 @@ package final class Worker<Port: WorkerPort> {
         routing = RouteResolver(address: options.address, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
         sliceAbove = options.fanOut.receiversAtOnce
+        groupOrder = GroupOrder(hash: hash)
         admin.attach(to: self)
         client.splitter = self
         startBalancer()
@@ -200,11 +197,11 @@ package final class Worker<Port: WorkerPort> {
     /// long after the turn began.
     package func recordRead(at time: Instant) { clock.recordRead(at: time) }
 
-    /// Processes the work collected in this turn. `outbox` is complete afterwards. Returns true if
-    /// more work is ready. `hasRead` says whether connections were read since the last call.
+    /// Processes the work collected in this turn. `sendBuffer` is complete afterwards. Returns true
+    /// if more work is ready. `hasRead` says whether connections were read since the last call.
     package func endTurn(hasRead: Bool = true) -> Bool {
         clock.endTurn()
-        if hasRead { applyEvictions() }
+        if hasRead, !evictions.isEmpty { applyEvictions() }
         refreshTenants()
         if overload.refresh(now: now, &timers) { report(overload.lagEndedEvent) }
         let isAuthorizing = refreshPermissions()
@@ -228,12 +225,12 @@ package final class Worker<Port: WorkerPort> {
         reviewInputGates()
         let isReplaying = replays.hasLocalPages && advanceLocalReplays()
         flushAcknowledgements()
-        if !groupAcknowledging.isEmpty { flushGroupAcknowledgements() }
+        if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
         if events.hasOverflows { reportOverflows() }
-        if !slowConsumers.isEmpty { endSlowConsumers() }
-        if !groupOrder.freedOutboxes.isEmpty { advanceFreedOutboxes() }
-        if !backpressure.due.isEmpty { sendDueAcknowledgements() }
+        if cleanBackpressure.hasOverflowed { endSlowConsumers() }
+        if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
+        if cleanBackpressure.hasDue { sendDueAcknowledgements() }
         routing.confirmPatches(sendBuffer)
         queryNewTopics()
         client.flush(sendBuffer, now: now)
@@ -241,14 +238,15 @@ package final class Worker<Port: WorkerPort> {
         if tenants.hasUnpublishedUsage { tenants.publishUsage(to: nodeLoad) }
         output.settleAll()
         return hasMore || isReplaying || !refusedInserts.isEmpty || canResumeRouteWaiters
-            || !backpressure.congestedRanges.isEmpty && hasRangeWithRoomAgain
-            || evictions.contains { !isEvictionDeferred($0) } || !groupOrder.freedOutboxes.isEmpty
+            || pausedPublishers.waitForRanges && pausedPublishers.hasRangeWithRoom(in: client)
+            || !evictions.isEmpty && evictions.needsTurn(sessions, now: now)
+            || groupOrder.hasFreedOutboxes
     }
 
     /// The time at which `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant {
         min(
-            timers.nextDeadline, client.nextDeadline, draining.nextDeadline, nextEviction,
+            timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview,
             host.nextDeadline(now: now, wallTime: wallTime))
     }

@@ -17,7 +17,7 @@ extension WorkerShell {
             }
             // If the mailbox is full, the request times out and the range is exported again.
             let completion = NodeRequest.backup(.completed(response))
-            _ = handle.post(completion.letter(ticket: ticket, to: address))
+            _ = handle.post(completion.envelope(ticket: ticket, to: address))
         }
         return isQueued ? nil : .busy
     }

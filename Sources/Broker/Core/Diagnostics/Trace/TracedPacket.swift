@@ -32,7 +32,7 @@ struct TracedPacket {
     }
 
     /// A record with the type, the details and the payload.
-    func record(_ session: UnsafeMutablePointer<Session>) -> TraceRecord {
+    func record(_ session: SessionHandle) -> TraceRecord {
         let detail =
             switch content {
             case .success(let packet): fields(packet, session).compactMap { $0 }
@@ -45,7 +45,7 @@ struct TracedPacket {
         return record
     }
 
-    private func fields(_ packet: Packet, _ session: UnsafeMutablePointer<Session>) -> [String?] {
+    private func fields(_ packet: Packet, _ session: SessionHandle) -> [String?] {
         switch packet {
         case .connect(let connect): return Self.fields(connect)
         case .connack(let connack):

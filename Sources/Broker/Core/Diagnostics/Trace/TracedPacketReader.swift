@@ -5,7 +5,7 @@ import MQTT
 /// a packet that is incomplete or cannot be framed. Valid only while the buffer is.
 struct TracedPacketReader {
     private let bytes: UnsafeRawBufferPointer
-    private let session: UnsafeMutablePointer<Session>
+    private let session: SessionHandle
     private let isInbound: Bool
     private var version: ProtocolVersion
     /// Topic aliases that this buffer defines. The session does not know inbound ones yet.
@@ -16,7 +16,7 @@ struct TracedPacketReader {
     var sharedPayload = UnsafeRawBufferPointer(start: nil, count: 0)
 
     init(
-        _ bytes: UnsafeRawBufferPointer, from offset: Int, _ session: UnsafeMutablePointer<Session>,
+        _ bytes: UnsafeRawBufferPointer, from offset: Int, _ session: SessionHandle,
         isInbound: Bool
     ) {
         self.bytes = bytes
@@ -97,8 +97,6 @@ struct TracedPacketReader {
         if let known = aliases[alias] { return known }
         guard let cold = session.pointee.cold else { return [] }
         guard isInbound else { return cold.outboundAliases?.topic(of: alias) ?? [] }
-        // The session keeps each topic with its two length bytes.
-        let prefixed = cold.inboundAliases.dropFirst(Int(alias) - 1).first ?? []
-        return Array(prefixed.dropFirst(2))
+        return Array(cold.inboundAliases[Int(alias)].dropFirst(2))
     }
 }

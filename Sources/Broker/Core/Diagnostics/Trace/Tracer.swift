@@ -98,7 +98,7 @@ final class Tracer {
 
     /// Records the complete packets of a connection's input, before the worker handles them.
     @inline(never)
-    func received(_ bytes: UnsafeRawBufferPointer, _ session: UnsafeMutablePointer<Session>) {
+    func received(_ bytes: UnsafeRawBufferPointer, _ session: SessionHandle) {
         guard let selected = select(session) else { return }
         let start = recordedInput[session.pointee.generation] ?? 0
         var reader = TracedPacketReader(bytes, from: start, session, isInbound: true)
@@ -108,7 +108,7 @@ final class Tracer {
 
     /// The worker has consumed `count` bytes of the input. It will pass the rest in again.
     @inline(never)
-    func consumed(_ count: Int, _ session: UnsafeMutablePointer<Session>) {
+    func consumed(_ count: Int, _ session: SessionHandle) {
         guard let recorded = recordedInput[session.pointee.generation] else { return }
         recordedInput[session.pointee.generation] = recorded > count ? recorded - count : nil
     }
@@ -117,8 +117,7 @@ final class Tracer {
     /// reference.
     @inline(never)
     func sent(
-        _ bytes: UnsafeRawBufferPointer, shared: UnsafeRawBufferPointer,
-        _ session: UnsafeMutablePointer<Session>
+        _ bytes: UnsafeRawBufferPointer, shared: UnsafeRawBufferPointer, _ session: SessionHandle
     ) {
         guard let selected = select(session) else { return }
         var reader = TracedPacketReader(bytes, from: 0, session, isInbound: false)
@@ -127,7 +126,7 @@ final class Tracer {
     }
 
     /// Returns the traces that select the connection, or nil if its packets need not be decoded.
-    private func select(_ session: UnsafeMutablePointer<Session>) -> [Trace]? {
+    private func select(_ session: SessionHandle) -> [Trace]? {
         let address = session.pointee.peerAddress
         guard session.pointee.isIdentified else {
             let mayBeSelected = running.contains { $0.options.selects(address: address) }
@@ -148,9 +147,7 @@ final class Tracer {
         return selected.isEmpty ? nil : selected
     }
 
-    private func add(
-        _ packet: TracedPacket, _ session: UnsafeMutablePointer<Session>, _ selected: [Trace]
-    ) {
+    private func add(_ packet: TracedPacket, _ session: SessionHandle, _ selected: [Trace]) {
         guard session.pointee.isIdentified else { return hold(packet, session) }
         let open = packet.flow.map {
             OpenPublish(
@@ -176,7 +173,7 @@ final class Tracer {
         }
     }
 
-    private func hold(_ packet: TracedPacket, _ session: UnsafeMutablePointer<Session>) {
+    private func hold(_ packet: TracedPacket, _ session: SessionHandle) {
         let key = session.pointee.generation
         guard
             unidentified[key] != nil
@@ -197,8 +194,7 @@ final class Tracer {
 
     /// Adds a record that has been built already.
     private func add(
-        _ built: TraceRecord, _ clientID: String, _ session: UnsafeMutablePointer<Session>,
-        _ selected: [Trace]
+        _ built: TraceRecord, _ clientID: String, _ session: SessionHandle, _ selected: [Trace]
     ) {
         var record = built
         record.clientID = clientID
@@ -212,7 +208,7 @@ final class Tracer {
         (topic ?? []).withUnsafeBytes { trace.options.selects(topic: $0) }
     }
 
-    private static func peer(_ session: UnsafeMutablePointer<Session>) -> String {
+    private static func peer(_ session: SessionHandle) -> String {
         PeerName.text(session.pointee.peerAddress, session.pointee.peerPort)
     }
 
@@ -226,7 +222,7 @@ final class Tracer {
 
     /// Records why a connection ends. A client that was never authenticated belongs to no tenant,
     /// so it is shown only to callers who may see all tenants.
-    func closing(_ session: UnsafeMutablePointer<Session>, _ event: Event, _ cause: EventCause?) {
+    func closing(_ session: SessionHandle, _ event: Event, _ cause: EventCause?) {
         guard var selected = select(session) else { return }
         var clientID = String(shortening: session.pointee.names.clientID)
         var records: [TraceRecord] = []
@@ -248,7 +244,7 @@ final class Tracer {
     }
 
     /// Called when the session's cell is freed.
-    func forget(_ session: UnsafeMutablePointer<Session>) {
+    func forget(_ session: SessionHandle) {
         unidentified[session.pointee.generation] = nil
         recordedInput[session.pointee.generation] = nil
     }

@@ -20,9 +20,7 @@ extension Worker {
     }
 
     @inline(never)
-    func traceInput(
-        _ bytes: UnsafeMutableRawBufferPointer, _ session: UnsafeMutablePointer<Session>
-    ) {
+    func traceInput(_ bytes: UnsafeMutableRawBufferPointer, _ session: SessionHandle) {
         output.tracer?.received(UnsafeRawBufferPointer(bytes), session)
     }
 

@@ -3,22 +3,29 @@ import MQTT
 import Policy
 
 /// Predicts what would happen to a message, for `why`. Nothing here changes any state.
-extension Worker {
+struct DeliveryForecast {
+    let check: DeliveryCheck
+    let settings: TenantSettings
+    let nodeLoad: NodeLoad
+    /// Whether the loop of the client's connection is lagging.
+    let isLoopLate: Bool
+    /// The bytes that the client's connection has not sent yet.
+    let unsentBytes: Int
+
     /// `session` is nil if the client has no connection.
-    func findings(_ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>?) -> [Finding] {
-        let settings = tenants.settings(for: check.name.tenant)
+    func findings(_ session: SessionHandle?) -> [Finding] {
         var found: [Finding?] = []
         switch (check.role, session) {
-        case (.none, _): return Self.limitFindings(check, settings)
+        case (.none, _): return limitFindings()
         case (.publisher, let session?):
-            found = [publishAccess(check, session), loadFinding(check)]
-        case (.unsubscribed, let session?): found = [subscribeAccess(check, session)]
+            found = [publishAccess(session), loadFinding()]
+        case (.unsubscribed, let session?): found = [subscribeAccess(session)]
         case (.groupMember, let session?):
-            found = [receiveAccess(check, session), sizeFinding(check, session)]
+            found = [receiveAccess(session), sizeFinding(session)]
         case (.subscriber, let session?):
-            found = [receiveAccess(check, session), sizeFinding(check, session)]
-            found += connectedQueue(check, session, settings)
-        case (.subscriber, nil): found = offlineQueue(check, settings)
+            found = [receiveAccess(session), sizeFinding(session)]
+            found += connectedQueue(session)
+        case (.subscriber, nil): found = offlineQueue()
         case (.publisher, nil), (.unsubscribed, nil), (.groupMember, nil): break
         }
         return found.compactMap { $0 }
@@ -26,7 +33,7 @@ extension Worker {
 
     // MARK: The publish
 
-    private static func limitFindings(_ check: DeliveryCheck, _ settings: TenantSettings)
+    private func limitFindings()
         -> [Finding]
     {
         var found: [Finding] = []
@@ -52,13 +59,13 @@ extension Worker {
         return found
     }
 
-    private func loadFinding(_ check: DeliveryCheck) -> Finding? {
+    private func loadFinding() -> Finding? {
         if nodeLoad.pressure == .over {
             return Finding(
                 "memoryPressure", .prevents,
                 "The publisher's node is low on memory and refuses publishes (limits.memory).")
         }
-        guard check.qos == .atMostOnce, overload.isLate(at: now) else { return nil }
+        guard check.qos == .atMostOnce, isLoopLate else { return nil }
         return Finding(
             "loopLate", .prevents,
             "The publisher's event loop is overloaded and drops QoS 0 (limits.loopLag).")
@@ -67,7 +74,7 @@ extension Worker {
     // MARK: Access rules
 
     private func publishAccess(
-        _ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> Finding? {
         guard let access = session.pointee.access else { return nil }
         let action = AccessAction.publish(
@@ -85,7 +92,7 @@ extension Worker {
     }
 
     private func receiveAccess(
-        _ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> Finding? {
         guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
         else { return nil }
@@ -100,16 +107,16 @@ extension Worker {
         guard case .denied(let general) = permissions.judge(action, of: access.identity) else {
             return nil
         }
-        let reason = Self.denial(check, access) ?? general
+        let reason = denial(access) ?? general
         return Finding(
             "receiveDenied", .prevents,
             "The access rules do not let the client read this topic: \(reason).")
     }
 
     private func subscribeAccess(
-        _ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> Finding? {
-        guard let access = session.pointee.access, let reason = Self.denial(check, access) else {
+        guard let access = session.pointee.access, let reason = denial(access) else {
             return nil
         }
         return Finding(
@@ -119,7 +126,7 @@ extension Worker {
 
     /// Names the rule that denies reading the topic. The check of a subscription is used, because
     /// only it reports the rule. As a shared one, it also gets a verdict from mosquitto's format.
-    private static func denial(_ check: DeliveryCheck, _ access: AccessState) -> String? {
+    private func denial(_ access: AccessState) -> String? {
         guard let permissions = access.permissions else { return nil }
         let verdict = access.identity.withAccessIdentity(format: permissions.format) { identity in
             check.topic.withRawSpan {
@@ -134,7 +141,7 @@ extension Worker {
     // MARK: The receiver
 
     private func sizeFinding(
-        _ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>
+        _ session: SessionHandle
     ) -> Finding? {
         let limit = session.pointee.packetSizeMax
         guard limit != .max else { return nil }
@@ -145,19 +152,17 @@ extension Worker {
             : Finding("packetSizeLimit", .none, text + "; larger messages are dropped.")
     }
 
-    private func connectedQueue(
-        _ check: DeliveryCheck, _ session: UnsafeMutablePointer<Session>, _ settings: TenantSettings
-    ) -> [Finding?] {
+    private func connectedQueue(_ session: SessionHandle) -> [Finding?] {
         let isStored = session.pointee.windows.isStored
         let isBehind = !session.pointee.flags.isDisjoint(with: [.outputFull, .outputHeld])
-        let unread = output.unsentCount(session)
         let state =
-            "\(unread) bytes are unsent, and \(session.pointee.windows.outbound.inFlight) "
+            "\(unsentBytes) bytes are unsent, and \(session.pointee.windows.outbound.inFlight) "
             + "messages are unacknowledged."
         if check.qos == .atMostOnce {
             let disk = isStored && settings.queueQoS0Offline ? diskFinding : nil
             guard isBehind else { return [disk] }
-            let isDropped = unread > WorkerLimits.outputQoS0Max + outputAllowance(session)
+            let isDropped =
+                unsentBytes > WorkerLimits.outputQoS0Max + session.pointee.outputAllowance
             let text = isDropped ? "reads so slowly that QoS 0 is dropped" : "is behind"
             let effect: Finding.Effect = isDropped ? .prevents : .delays
             return [disk, Finding("slowConsumer", effect, "The client \(text): \(state)")]
@@ -172,11 +177,11 @@ extension Worker {
             "The client is behind: \(messages) messages are queued, \(state)")
         return [
             isStored ? diskFinding : nil, mustWait ? backlog : nil,
-            mustWait || isStored ? Self.fullQueue(check, messages, bytes, settings) : nil,
+            mustWait || isStored ? fullQueue(messages, bytes) : nil,
         ]
     }
 
-    private func offlineQueue(_ check: DeliveryCheck, _ settings: TenantSettings) -> [Finding?] {
+    private func offlineQueue() -> [Finding?] {
         if check.qos == .atMostOnce, !settings.queueQoS0Offline {
             let text =
                 "QoS 0 is not queued for a client that is offline. Publish and subscribe with "
@@ -187,7 +192,7 @@ extension Worker {
             "queued", .delays,
             "Its queue holds \(check.storedMessages) messages. The access rules and the client's "
                 + "Maximum Packet Size apply when it reconnects.")
-        let full = Self.fullQueue(check, check.storedMessages, check.storedBytes, settings)
+        let full = fullQueue(check.storedMessages, check.storedBytes)
         return [diskFinding, full ?? queued]
     }
 
@@ -200,9 +205,7 @@ extension Worker {
     }
 
     /// Follows `InboxMachine.makeRoom` and `enqueue`.
-    private static func fullQueue(
-        _ check: DeliveryCheck, _ messages: Int, _ bytes: Int, _ settings: TenantSettings
-    ) -> Finding? {
+    private func fullQueue(_ messages: Int, _ bytes: Int) -> Finding? {
         guard
             messages >= settings.sessionQueueMessagesMax
                 || bytes > settings.sessionQueueBytesMax - check.packetBytes(.v5)

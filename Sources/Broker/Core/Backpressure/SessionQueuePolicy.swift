@@ -1,0 +1,84 @@
+import Base
+import Inbox
+import Policy
+
+/// What a tenant's settings say about the queues of its sessions: when a queue is full, and when it
+/// slows its publishers.
+///
+/// A view of the tenant's record on one worker. It copies no setting, so it is cheap to create.
+struct SessionQueuePolicy {
+    private let tenant: UnsafeMutablePointer<TenantRecord>
+
+    init(_ tenant: UnsafeMutablePointer<TenantRecord>) { self.tenant = tenant }
+
+    var slowsPublishers: Bool { tenant.pointee.settings.slowConsumerPolicy.slowsPublishers }
+    private var messagesMax: Int { tenant.pointee.settings.sessionQueueMessagesMax }
+    private var bytesMax: Int { tenant.pointee.settings.sessionQueueBytesMax }
+    private var backlogBytes: Int { tenant.pointee.settings.cleanSessionBacklogBytes }
+
+    /// The deadline for an acknowledgement whose delay starts at `now`. The margin covers the round
+    /// trip to the publisher.
+    func acknowledgementDeadline(from now: Instant) -> Instant {
+        let timeout = tenant.pointee.settings.slowConsumerTimeoutSeconds * 1_000
+        return now + .milliseconds(timeout - min(timeout / 10, WorkerLimits.timeoutMarginMax))
+    }
+
+    // MARK: Clean sessions
+
+    func isFull(_ session: SessionHandle, adding size: Int) -> Bool {
+        session.pointee.windows.queue.count >= messagesMax
+            || session.pointee.windows.queue.byteCount + size > bytesMax
+    }
+
+    /// QoS 0 cannot apply backpressure to its publisher, so it is dropped at the queue size at
+    /// which QoS 1 and 2 start to apply backpressure.
+    func isFullForQoS0(_ session: SessionHandle, adding size: Int) -> Bool {
+        isFull(session, adding: size)
+            || slowsPublishers && session.pointee.windows.queue.byteCount > backlogBytes
+    }
+
+    /// Whether a session's queue accepts a QoS 1 or 2 message. If the policy slows publishers, the
+    /// queue may exceed its limits by the headroom, to make room for their in-flight publishes.
+    func accepts(_ session: SessionHandle, adding size: Int) -> Bool {
+        guard slowsPublishers else { return !isFull(session, adding: size) }
+        return session.pointee.windows.queue.count - Int(InboxLimits.headroomMessages) < messagesMax
+            && session.pointee.windows.queue.byteCount + size - Int(InboxLimits.headroomBytes)
+                <= bytesMax
+    }
+
+    /// Whether the queue is so long that it delays the acknowledgements to its publishers.
+    func isNearlyFull(_ session: SessionHandle, pressure: MemoryPressure) -> Bool {
+        guard slowsPublishers else { return false }
+        let bytes = session.pointee.windows.queue.byteCount
+        return session.pointee.windows.queue.count > InboxLimits.nearlyFull(UInt64(messagesMax))
+            || bytes > InboxLimits.nearlyFull(UInt64(bytesMax)) || bytes > backlogBytes
+            || pressure != .none && bytes > WorkerLimits.backlogBytesUnderPressure
+    }
+
+    /// Whether a queue is large while its client is silent or its publishers are not slowed.
+    func hasUncheckedBacklog(_ session: SessionHandle, now: Instant) -> Bool {
+        guard session.pointee.windows.queue.byteCount > WorkerLimits.backlogBytesUnderPressure
+        else { return false }
+        return now - session.pointee.lastReceived > WorkerLimits.backlogSilenceMax
+            || !slowsPublishers
+    }
+
+    /// The most bytes of shared groups' messages that a member may leave unacknowledged.
+    var sharedBytesMax: Int { min(bytesMax, backlogBytes) }
+
+    // MARK: Persistent sessions
+
+    /// The limits that an inbox range applies to a stored queue.
+    var storedLimits: QueueLimits {
+        let policy: QueuePolicy =
+            switch tenant.pointee.settings.slowConsumerPolicy {
+            case .dropOldest: .dropOldest
+            case .dropNewest: .dropNewest
+            case .disconnect: .disconnect
+            case .backpressure, .hold: .backpressure
+            }
+        return QueueLimits(
+            messagesMax: UInt32(clamping: messagesMax), bytesMax: UInt64(bytesMax), policy: policy,
+            dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
+    }
+}

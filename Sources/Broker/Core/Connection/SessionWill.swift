@@ -1,0 +1,52 @@
+import Base
+import Inbox
+import MQTT
+
+/// The will of one connection, and what decides when it is published. Part of `SessionColdState`.
+struct SessionWill {
+    private(set) var message: WillMessage?
+    /// The client sent no client id, so it is assigned a different one on each connection.
+    private var hasAssignedID = false
+    /// The node is closing the connection because the node is shutting down or being drained.
+    private var isClosedByDrain = false
+
+    mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
+        self.message = message
+        self.hasAssignedID = hasAssignedID
+    }
+
+    mutating func discard() { message = nil }
+
+    mutating func recordDrain() { isClosedByDrain = true }
+
+    /// The number of seconds to postpone the will because this node is shutting down or draining; 0
+    /// if the will is not postponed. `keepAlive` is in seconds.
+    func postponement(keepAlive: UInt16, isStored: Bool) -> UInt16 {
+        guard isClosedByDrain, message != nil else { return 0 }
+        // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
+        // could be published after its return.
+        if hasAssignedID, !isStored { return 0 }
+        let bounds = WorkerLimits.postponedWillSeconds
+        guard keepAlive > 0 else { return bounds.upperBound }
+        let seconds = UInt16(clamping: Int(keepAlive) * 3 / 2)
+        return min(max(seconds, bounds.lowerBound), bounds.upperBound)
+    }
+
+    /// The will as its inbox stores it, or nil if there is none.
+    func stored(of session: SessionHandle, tenant: [UInt8], at time: WallTime) -> StoredWill? {
+        guard let will = message else { return nil }
+        var writer = ByteWriter(capacity: 128 + will.payload.count)
+        let fields = MessageRecordFields(
+            qos: will.qos, retain: will.retain, expirySeconds: will.messageExpiry,
+            publishedAt: time, publisherHash: session.pointee.publisherHash)
+        MessageRecordEncoding(
+            fields, tenantSize: tenant.count, clientIDSize: session.pointee.clientID.count,
+            topicSize: will.topic.count, propertiesSize: will.forwardedProperties.count,
+            payloadSize: will.payload.count
+        ).write(
+            into: &writer, tenant: tenant.span.bytes, clientID: session.pointee.clientID.span.bytes,
+            topic: will.topic.span.bytes, properties: will.forwardedProperties.span.bytes,
+            payload: will.payload.span.bytes)
+        return StoredWill(delaySeconds: will.delayInterval, record: writer.array)
+    }
+}

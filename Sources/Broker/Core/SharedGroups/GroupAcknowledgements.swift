@@ -1,0 +1,62 @@
+import Inbox
+
+/// The memberships of one worker that have acknowledgements to send to their groups' inboxes.
+///
+/// Owned by the worker, which proposes one command for each membership at the end of the turn. A
+/// membership is listed at most once.
+struct GroupAcknowledgements {
+    private var memberships: [GroupMembership] = []
+
+    var isEmpty: Bool { memberships.isEmpty }
+
+    mutating func add(
+        _ membership: GroupMembership, _ sequence: UInt64, _ kind: AcknowledgementKind
+    ) {
+        // An acknowledged sequence stays in `held` until the group has committed the
+        // acknowledgement, because a new leader may lease it again.
+        if kind == .released { membership.held.remove(sequence) }
+        membership.acknowledgements.append(
+            AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
+        mark(membership)
+    }
+
+    /// Lists a membership whose acknowledgements must be sent at the end of the turn.
+    mutating func mark(_ membership: GroupMembership) {
+        guard !membership.isMarked else { return }
+        membership.isMarked = true
+        memberships.append(membership)
+    }
+
+    /// Acknowledges a shared message to its group if it was leased, and releases its record.
+    mutating func finish(_ flight: SharedInFlightMessage) {
+        if flight.sequence != 0 { add(flight.membership, flight.sequence, .acknowledged) }
+        flight.record.release()
+    }
+
+    /// Finishes a queued shared message that was dropped by the queue's policy.
+    mutating func discardWaiting(_ number: UInt32, _ session: SessionHandle) {
+        if let flight = session.pointee.cold?.share?.takeWaiting(number) { finish(flight) }
+    }
+
+    /// Ends the lease of a message that a member keeps although it leaves the group.
+    mutating func endLease(_ flight: inout SharedInFlightMessage?, of membership: GroupMembership) {
+        guard let known = flight, known.membership === membership, known.sequence != 0 else {
+            return
+        }
+        add(membership, known.sequence, .acknowledged)
+        flight = known.withoutLease
+    }
+
+    /// Acknowledges all leases that were transferred to the member's own inbox, so that the groups
+    /// can lease as many again.
+    mutating func addTransferred(_ stored: StoredState) {
+        for one in stored.transferred { add(one.membership, one.sequence, .acknowledged) }
+        stored.transferred.removeAll()
+    }
+
+    /// The caller must clear `isMarked` of each membership when it flushes that membership.
+    mutating func take() -> [GroupMembership] {
+        defer { memberships = [] }
+        return memberships
+    }
+}
