@@ -2,7 +2,8 @@
 """Upgrades three nodes under load, rolls one back, upgrades it again and finalizes.
 
 `make upgrade-test` builds the two programs. The next one is this checkout with
-Tests/System/Compatibility/next-version.patch, which adds a cluster version with one more link field and one more command.
+Tests/System/Compatibility/next-version.patch, which adds a cluster version with one more link field
+and one more command.
 
 The run fails if an acknowledged message is lost or reordered, or if a client of a running node is disconnected.
 """

@@ -5,9 +5,15 @@ Only the fields of the release are read, so a new field does not change a digest
 
 import hashlib
 import json
+import sys
+from pathlib import Path
 from urllib.parse import quote
 
+from broker import PATIENCE_SECONDS
 from client import Client
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "EndToEnd"))
+import mqtt_client  # noqa: E402
 
 # The user name with which a client reaches each tenant.
 USERS = {"default": "", "acme": "acme/pump"}
@@ -19,7 +25,7 @@ SUBSCRIPTION_FIELDS = ["filter", "qos", "noLocal", "retainAsPublished"]
 RETAINED_FIELDS = ["topic", "qos", "publisher", "publishedAt", "expiresAt", "payload"]
 # These count all tenants, so they also show content outside USERS.
 TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_stored", "apus_retained_topics"]
-# From format 2 on, this tenant has settings, a user, rules and a ban.
+# archive.py gives this tenant settings, a user, rules and a ban.
 CONFIGURED_TENANT = "staff"
 MARKER = "end of the queue"
 
@@ -72,14 +78,32 @@ def inspect(node):
     return result
 
 
-def inspect_configuration(node):
-    query = f"?tenant={CONFIGURED_TENANT}"
+def inspect_configuration(node, tenant):
+    query = f"?tenant={tenant}"
     return {
-        "settings": node.json(f"/api/v1/tenants/{CONFIGURED_TENANT}")["settings"],
+        "settings": node.json(f"/api/v1/tenants/{tenant}")["settings"],
         "users": [user["name"] for user in node.json("/api/v1/users" + query)["items"]],
         "rules": node.json("/api/v1/rules" + query)["text"],
         "bans": [ban["client"] for ban in node.json("/api/v1/bans" + query)["items"]],
     }
+
+
+def try_access(node):
+    """The reason codes with which the stored user, rules and ban of the tenant `plant` respond to clients."""
+    def connect(client_id, password="pw-ann"):
+        return mqtt_client.Client(
+            node.listeners["tcp"], client_id, user="plant/ann", password=password, timeout=PATIENCE_SECONDS)
+
+    with connect("pump-1") as client, connect("pump-2", "wrong") as stranger, connect("pump-7") as banned:
+        return {
+            "the right password": client.code,
+            "a wrong password": stranger.code,
+            "the banned client": banned.code,
+            "an allowed filter": client.subscribe("devices/ann/#"),
+            "another user's filter": client.subscribe("devices/bob/#"),
+            "an allowed topic": client.publish("devices/ann/state"),
+            "another user's topic": client.publish("devices/bob/state"),
+        }
 
 
 def publish_markers(node):

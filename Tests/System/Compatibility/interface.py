@@ -1,16 +1,54 @@
-"""Checks that the commands, flags, options, routes, JSON fields and metrics of a release still exist."""
+"""Checks that the interface of a release still exists, and lists the interface of a new one.
+
+Each file in Interfaces lists one release: its commands, flags, options, routes, JSON fields and metrics, and the
+targets and variables of its Makefile. Those files never change.
+"""
 
 import functools
+import os
 import re
 import subprocess
+from pathlib import Path
 
 from broker import PATIENCE_SECONDS
 
-# interface.json names the JSON fields of a route with a parameter by an example path.
+REPOSITORY = Path(__file__).resolve().parents[3]
+# The lists name the JSON fields of a route with a parameter by an example path.
 ROUTES = {"/api/v1/retained/a": "/api/v1/retained/{topic}", "/api/v1/sessions/a": "/api/v1/sessions/{clientID}"}
-EXAMPLES = {"/api/v1/retained/a": "/api/v1/retained/state%2F0", "/api/v1/sessions/a": "/api/v1/sessions/device-0"}
+EXAMPLES = {
+    "/api/v1/retained/a": "/api/v1/retained/state%2F0",
+    "/api/v1/sessions/a": "/api/v1/sessions/device-0",
+    "/api/v1/why?client=a&topic=a": "/api/v1/why?client=device-0&topic=down%2F0%2Fset",
+}
 # Only a session that expires has this field, and the released data has none. It is checked in openapi.json alone.
 OPTIONAL_FIELDS = {"expiresAt"}
+METHODS = {"get", "put", "post", "patch", "delete"}
+# The caller's variables must configure neither apus nor make.
+ENVIRONMENT = {"PATH": os.environ["PATH"], "LC_ALL": "C"}
+
+
+@functools.cache
+def output(*command):
+    result = subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, timeout=PATIENCE_SECONDS)
+    return result.stdout + result.stderr
+
+
+def make_database():
+    """The rules and variables that make has read. `--question` runs no recipe."""
+    return output("make", "-C", REPOSITORY, "--print-data-base", "--question", "help")
+
+
+def make_targets():
+    """The targets that have a recipe. A name that is only declared phony does nothing."""
+    return set(re.findall(r"^([a-z-]+):.*\n(?:#.*\n)*\t", make_database(), re.MULTILINE))
+
+
+def field_paths(value):
+    """The key paths of a JSON value. The first item of an array stands for all."""
+    value = value[0] if isinstance(value, list) and value else value
+    for key, inner in value.items() if isinstance(value, dict) else []:
+        yield key
+        yield from (f"{key} {path}" for path in field_paths(inner))
 
 
 class Interface:
@@ -20,16 +58,50 @@ class Interface:
         self.node = node
         self.openapi = node.json("/api/v1/openapi.json")
         self.metrics = set(re.findall(r"^# TYPE (\S+)", node.get("/metrics"), re.MULTILINE))
-        self.run = functools.cache(self.run)
+        self.response = functools.cache(lambda path: node.json(EXAMPLES.get(path, path)))
 
     def missing(self, entries):
-        """The entries of interface.json, such as "flag apus serve data", that the binary lacks."""
+        """The entries of a list, such as "flag apus serve data", that the binary lacks."""
         return [entry for entry in entries if not getattr(self, f"has_{entry.split()[0]}")(*entry.split()[1:])]
 
     def run(self, *arguments):
-        result = subprocess.run(
-            [self.node.binary, *arguments], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
-        return result.stdout + result.stderr
+        return output(self.node.binary, *arguments)
+
+    def entries(self, earlier):
+        """Everything that the binary offers. Fields are read from the paths that the `earlier` entries name."""
+        paths = {entry.split()[1] for entry in earlier if entry.startswith("field ")}
+        settings = self.response("/api/v1/tenants/plant")["effectiveSettings"]
+        leaves = {name for name in self.options if not any(other.startswith(name + ".") for other in self.options)}
+        helped = re.findall(r"\b([A-Z_]+)=", output("make", "-s", "-C", REPOSITORY, "help-all"))
+        return sorted({
+            *earlier,
+            *self.commands("apus"),
+            *(f"option {name.removeprefix('listeners.tcp.')}" for name in leaves | settings.keys()),
+            *(f"route {method} {path}" for path, item in self.openapi["paths"].items() for method in METHODS & {*item}),
+            *(f"field {path} {keys}" for path in paths for keys in field_paths(self.response(path))),
+            *(f"metric {name}" for name in self.metrics),
+            *(f"target {name}" for name in make_targets()),
+            *(f"variable {name}" for name in helped),
+        })
+
+    def commands(self, *command):
+        """The entries of a command's flags and of its subcommands."""
+        yield from (f"flag {' '.join(command)} {flag.lstrip('-')}" for flag in self.flags(*command))
+        subcommands = self.run(*command[1:], "--help").partition("SUBCOMMANDS:")[2]
+        for name in re.findall(r"^  ([a-z][a-z-]*)", subcommands, re.MULTILINE):
+            yield f"command {' '.join(command)} {name}"
+            yield from self.commands(*command, name)
+
+    def flags(self, *command):
+        # The first column of the options, such as "-D, --delete" or "--online/--offline".
+        columns = re.findall(r"^  (-[\w-]+(?:(?:, |/)-[\w-]+)*)", self.run(*command[1:], "--help"), re.MULTILINE)
+        return {flag for column in columns for flag in re.split(", |/", column)}
+
+    def has_target(self, name):
+        return name in make_targets()
+
+    def has_variable(self, name):
+        return f"$({name})" in make_database()
 
     def has_command(self, *command):
         # The help of an unknown subcommand is that of its parent, so the usage line must name the command.
@@ -38,9 +110,7 @@ class Interface:
     def has_flag(self, *words):
         *command, name = words
         flag = f"-{name}" if len(name) == 1 else f"--{name}"
-        # The first column of the options, such as "-D, --delete".
-        columns = re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)", self.run(*command[1:], "--help"), re.MULTILINE)
-        return self.has_command(*command) and any(flag in column.split(", ") for column in columns)
+        return self.has_command(*command) and flag in self.flags(*command)
 
     def has_option(self, name):
         if name[0].isupper():
@@ -68,7 +138,7 @@ class Interface:
     def has_field(self, path, *keys):
         if keys[-1] in OPTIONAL_FIELDS:
             return self.is_documented(ROUTES.get(path, path), keys)
-        value = self.node.json(EXAMPLES.get(path, path))
+        value = self.response(path)
         for key in keys:
             value = value[0] if isinstance(value, list) and value else value
             if key not in value:

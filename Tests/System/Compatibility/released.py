@@ -1,19 +1,26 @@
 #!/usr/bin/env python3
-"""Checks that a binary opens the data of every release, and still offers the interface of release 5f030c5.
+"""Checks that a binary opens the data and the backups of every release, and still offers its interface.
 
-In each folder format-N, single.tar.xz and cluster.tar.xz hold the data directories of one node and of three. Half of
-the content is in a checkpoint and half only in the log. Each of the tenants `default` and `acme` has:
+In each folder of a release, single.tar.xz and cluster.tar.xz hold the data directories of one node and of three. Half
+of the content is in a checkpoint and half only in the log. Each of the tenants `default` and `acme` has:
 
 - the sessions `device-0` to `device-19`, each with one subscription and 50 queued messages (QoS 1 or 2),
 - the session `worker`, a member of `$share/pool/jobs/+`, and 50 messages queued for that group,
 - the retained messages `state/0` to `state/49`.
 
-Format 1 is from 5f030c5. From format 2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a
-split inbox range, and the tenant `staff` with settings, a user, rules and a ban. No message is in flight.
-expected.json is what the release itself reads from its data.
+The folders differ as follows:
 
-The test opens a copy, reads it, publishes to every subscription, kills and restarts the nodes, reads it again and
-drains every queue. It exits with 1 at the first step that differs.
+- format-1 is from 5f030c5.
+- 02dc78f8 is from 0.4.0. It adds the tenant `plant` with a setting, the user `ann` (password `pw-ann`), rules that
+  allow only `devices/%u/#`, and a ban of the client `pump-7`. backup.tar.xz is a backup of the three nodes.
+- From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
+  the tenant `staff` with settings, a user, rules and a ban.
+
+No message is in flight. expected.json is what the release itself reads from its data.
+
+The test opens a copy, or restores the backup. It reads the content, publishes to every subscription, kills and restarts
+the nodes, reads it again and drains every queue. It then checks the lists in Interfaces. It exits with 1 at the first
+step that differs.
 """
 
 import argparse
@@ -24,6 +31,7 @@ import json
 import signal
 import socket
 import struct
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -31,11 +39,15 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import content  # noqa: E402
-from broker import Cluster, Failure, wait_until  # noqa: E402
+from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
+PLANT_RELEASE = HERE / "02dc78f8"
+INTERFACES = HERE / "Interfaces"
+KINDS = ["single", "cluster", "backup"]
+PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
 CURRENT_FORMAT = "apus data 2\n"
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
@@ -77,17 +89,28 @@ def steps(cluster, release):
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")
 
 
+def access_steps(cluster):
+    """Restarts the nodes so that they use the stored users, and yields what clients may do on each."""
+    cluster.kill()
+    for node in cluster.nodes:
+        node.options["authentication.order"] = "store"
+    cluster.start()
+    for node in cluster.nodes:
+        yield "access", content.try_access(node)
+
+
 def inspect(nodes, step, release):
     # The metrics count a node's own replicas, which may lag behind their leaders.
     wait_until(
         lambda: len({tuple(node.metric(name) for name in content.TOTALS) for node in nodes}) == 1,
         "all nodes report the same totals")
+    tenant = {FIRST_RELEASE: None, PLANT_RELEASE: "plant"}.get(release, content.CONFIGURED_TENANT)
     for node in nodes:
-        yield step, content.inspect(node) | ({} if release == FIRST_RELEASE else content.inspect_configuration(node))
+        yield step, content.inspect(node) | (content.inspect_configuration(node, tenant) if tenant else {})
 
 
-def check(cluster, release, name, expected):
-    for step, actual in steps(cluster, release):
+def compare(results, name, expected):
+    for step, actual in results:
         differences = [
             f"{key}: expected {expected[step].get(key)}, got {actual.get(key)}"
             for key in sorted(expected[step].keys() | actual.keys())
@@ -95,48 +118,104 @@ def check(cluster, release, name, expected):
         ]
         if differences:
             raise Failure("\n  ".join([f"{name}: the content differs in step '{step}'", *differences]))
+
+
+def check_interface(node, name, lists):
+    interface = Interface(node)
+    for file in lists:
+        entries = json.loads(file.read_text())
+        if missing := interface.missing(entries):
+            raise Failure("\n  ".join([f"{name}: entries of Interfaces/{file.name} are missing", *missing]))
+        print(f"{name}: all {len(entries)} entries of Interfaces/{file.name} exist")
+
+
+def check(cluster, release, name, expected):
+    compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
-    entries = json.loads((FIRST_RELEASE / "interface.json").read_text())
-    if missing := Interface(cluster.nodes[0]).missing(entries):
-        raise Failure("\n  ".join([f"{name}: entries of interface.json are missing", *missing]))
-    print(f"{name}: all {len(entries)} entries of interface.json exist")
+    # The later lists have fields of the tenant `plant`, which only one release's data has.
+    lists = sorted(INTERFACES.glob("*.json")) if release == PLANT_RELEASE else [INTERFACES / "5f030c5.json"]
+    check_interface(cluster.nodes[0], name, lists)
+    if release == PLANT_RELEASE:
+        compare(access_steps(cluster), name, expected)
+        print(f"{name}: the stored user, rules and ban apply")
     for node in cluster.nodes:
         if (actual := (node.data / "format").read_text()) != CURRENT_FORMAT:
             raise Failure(f"{name}: {node.data.name}/format says {actual!r}, expected {CURRENT_FORMAT!r}")
     print(f"{name}: the format is '{CURRENT_FORMAT.strip()}'")
 
 
+def restore(binary, directory):
+    for arguments in [["backup", "verify"], ["restore", "--data", directory / "data-1"]]:
+        command = [binary, *arguments, directory / "backup"]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        if result.returncode:
+            raise Failure(f"`apus {arguments[0]}` exited with {result.returncode}: {result.stdout}{result.stderr}")
+
+
+@contextlib.contextmanager
+def unpacked(archive_file, binary, is_isolated):
+    """Yields the nodes on a copy of an archive, not yet started. Yields None if they cannot run here."""
+    with contextlib.ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="apus-")))
+        with tarfile.open(archive_file) as archive:
+            archive.extraction_filter = getattr(tarfile, "data_filter", None)
+            archive.extractall(directory)
+        if (directory / "backup").exists():
+            restore(binary, directory)
+        can_run = is_isolated or reserve_former_addresses(directory, stack)
+        yield stack.enter_context(Cluster(binary, directory)) if can_run else None
+
+
+def check_release(release, binary, is_isolated, is_recording):
+    expected_file = release / "expected.json"
+    expected = {} if is_recording else json.loads(expected_file.read_text())
+    # expected.json names the archives, so a missing one is an error.
+    for kind in list(expected) or [kind for kind in KINDS if (release / f"{kind}.tar.xz").exists()]:
+        name = f"{release.name}/{kind}"
+        with unpacked(release / f"{kind}.tar.xz", binary, is_isolated) as cluster:
+            if not cluster:
+                print(f"{name}: skipped: {PORT_IN_USE}")
+            elif is_recording:
+                expected[kind] = dict(steps(cluster, release))
+                expected[kind] |= dict(access_steps(cluster)) if release == PLANT_RELEASE else {}
+            else:
+                check(cluster, release, name, expected[kind])
+    if is_recording:
+        expected_file.write_text(json.dumps(expected, indent=1) + "\n")
+
+
+def record_interface(version, binary, is_isolated):
+    earlier = {entry for file in INTERFACES.glob("*.json") for entry in json.loads(file.read_text())}
+    with unpacked(PLANT_RELEASE / "single.tar.xz", binary, is_isolated) as cluster:
+        if not cluster:
+            raise Failure(PORT_IN_USE)
+        # The list describes the responses in the state in which `check` reads them.
+        dict(steps(cluster, PLANT_RELEASE))
+        entries = Interface(cluster.nodes[0]).entries(earlier)
+    # Mode "x" refuses to replace the list of a release.
+    with open(INTERFACES / f"{version}.json", "x") as file:
+        file.write(json.dumps(entries, indent=0) + "\n")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path, help="the apus program to test")
     parser.add_argument("--record", type=Path, metavar="FOLDER", help="write expected.json; needs that release")
+    parser.add_argument("--record-interface", metavar="VERSION", help="write Interfaces/VERSION.json")
     arguments = parser.parse_args()
+    binary = arguments.binary.resolve()
     # SIGTERM must kill the nodes too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     is_isolated = enter_network_namespace()
-    for release in [arguments.record] if arguments.record else sorted(HERE.glob("format-*")):
-        check_release(release, arguments, is_isolated)
-
-
-def check_release(release, arguments, is_isolated):
-    expected_file = release / "expected.json"
-    expected = {} if arguments.record else json.loads(expected_file.read_text())
-    for name in ["single", "cluster"]:
-        with contextlib.ExitStack() as stack:
-            directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="apus-")))
-            with tarfile.open(release / f"{name}.tar.xz") as archive:
-                archive.extraction_filter = getattr(tarfile, "data_filter", None)
-                archive.extractall(directory)
-            if not is_isolated and not reserve_former_addresses(directory, stack):
-                print(f"{name}: skipped: a former port of the nodes is in use, and a network namespace needs root")
-                continue
-            cluster = stack.enter_context(Cluster(arguments.binary.resolve(), directory))
-            if arguments.record:
-                expected[name] = dict(steps(cluster, release))
-            else:
-                check(cluster, release, f"{release.name}/{name}", expected[name])
-    if arguments.record:
-        expected_file.write_text(json.dumps(expected, indent=1) + "\n")
+    if arguments.record_interface is not None:
+        if not arguments.record_interface:
+            parser.error("--record-interface needs a version, such as 0.5.0")
+        record_interface(arguments.record_interface, binary, is_isolated)
+    elif arguments.record:
+        check_release(arguments.record.resolve(), binary, is_isolated, is_recording=True)
+    else:
+        for release in [PLANT_RELEASE, *sorted(HERE.glob("format-*"))]:
+            check_release(release, binary, is_isolated, is_recording=False)
 
 
 if __name__ == "__main__":
