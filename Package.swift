@@ -192,7 +192,6 @@ var targets: [Target] = [
 if !coreOnly {
     dependencies += [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
         .package(
             url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
@@ -210,6 +209,7 @@ if !coreOnly {
         .library(name: "ApusKit", targets: ["ApusKit"]),
     ]
     targets += [
+        cShim("CYAML", links: ["yaml"]),
         .target(
             name: "Admin",
             dependencies: [
@@ -236,7 +236,7 @@ if !coreOnly {
         tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
-            dependencies: ["Base", "Policy", .product(name: "Yams", package: "Yams")],
+            dependencies: ["Base", "Policy", "CYAML"],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
         module(
             "ApusKit",

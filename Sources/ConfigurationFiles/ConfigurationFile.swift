@@ -1,6 +1,5 @@
 import Base
 import Policy
-import Yams
 
 /// Parses a YAML file into a format-independent `OptionValue` tree that records the line of every
 /// value.
@@ -9,9 +8,12 @@ package struct ConfigurationFile {
     /// The maximum number of values after alias expansion. Without it, a few nested aliases could
     /// expand to billions.
     private static let valuesMax = 2_000_000
+    /// The maximum size of all names and values after alias expansion.
+    private static let expandedBytesMax = 64 << 20
 
     private let path: String
     private var valueCount = 0
+    private var expandedBytes = 0
 
     private init(path: String) { self.path = path }
 
@@ -40,11 +42,11 @@ package struct ConfigurationFile {
         } catch {
             throw file.error(error.line ?? 1, "\(error.problem); \(error.remedy)")
         }
-        let root: Node?
+        let root: YAMLNode?
         do {
-            root = try Yams.compose(yaml: source.text)
+            root = try YAMLParser.parse(source.text)
         } catch {
-            throw file.syntaxError(error, in: source)
+            throw file.error(error.line, error.problem)
         }
         guard let root else { return .map([], file.mark(1)) }
         return try file.convert(root, line: 1)
@@ -56,106 +58,95 @@ package struct ConfigurationFile {
         OptionError(mark(line), problem)
     }
 
-    private mutating func convert(_ node: Node, line: Int) throws(OptionError) -> OptionValue {
-        try count(line)
-        switch node {
+    /// `line` is where the node is used, which differs from its own line if it is an alias.
+    private mutating func convert(_ node: YAMLNode, line: Int) throws(OptionError) -> OptionValue {
+        try count(node, line: line)
+        switch node.content {
         case .scalar(let scalar):
-            let line = scalar.mark?.line ?? line
-            if scalar.string.isEmpty, scalar.style != .plain { return .cleared(mark(line)) }
-            return .scalar(try text(of: scalar, line: line), mark(line))
+            if scalar.text.isEmpty, !scalar.isPlain { return .cleared(mark(node.line)) }
+            return .scalar(try text(of: scalar, line: node.line), mark(node.line))
         case .sequence(let sequence):
-            let line = sequence.mark?.line ?? line
             var items: [String] = []
             for item in sequence {
-                guard case .scalar(let scalar) = item else {
-                    throw error(line, "a list may contain only plain values")
+                guard let scalar = item.scalar else {
+                    throw error(node.line, "a list may contain only plain values")
                 }
-                try count(line)
-                items.append(try text(of: scalar, line: scalar.mark?.line ?? line))
+                try count(item, line: node.line)
+                items.append(try text(of: scalar, line: item.line))
             }
-            return .list(items, mark(line))
-        case .mapping(let mapping):
-            return .map(try entries(of: mapping, line: line), mark(mapping.mark?.line ?? line))
-        case .alias: throw error(line, "the alias does not refer to an anchor")
+            return .list(items, mark(node.line))
+        case .mapping(let pairs): return .map(try entries(of: pairs, line: line), mark(node.line))
         }
     }
 
-    private mutating func count(_ line: Int) throws(OptionError) {
+    private mutating func count(_ node: YAMLNode, line: Int) throws(OptionError) {
         valueCount += 1
-        guard valueCount > Self.valuesMax else { return }
-        throw error(line, "the file expands to more than \(Self.valuesMax) values")
+        guard valueCount <= Self.valuesMax else {
+            throw error(line, "the file expands to more than \(Self.valuesMax) values")
+        }
+        try count(bytes: node.scalar?.text.utf8.count ?? 0, line: line)
+    }
+
+    private mutating func count(bytes: Int, line: Int) throws(OptionError) {
+        expandedBytes += bytes
+        guard expandedBytes > Self.expandedBytesMax else { return }
+        throw error(line, "the file expands to more than \(Self.expandedBytesMax) bytes")
     }
 
     /// A mapping's own keys override merged ones (`<<`). An earlier merge overrides a later one.
     private mutating func entries(
-        of mapping: Node.Mapping, line: Int
+        of pairs: [(key: YAMLNode, value: YAMLNode)], line: Int
     ) throws(OptionError) -> [OptionEntry] {
         var own: [OptionEntry] = []
         var merged: [OptionEntry] = []
-        for (key, value) in mapping {
-            guard case .scalar(let name) = key else {
+        for (key, value) in pairs {
+            guard let name = key.scalar else {
                 throw error(line, "an option's name must be a plain word")
             }
-            let line = name.mark?.line ?? line
-            if name.string == "<<", name.style == .plain {
+            let line = key.line
+            if name.isMergeKey {
                 merged += try mergedEntries(value, line: line)
                 continue
             }
+            try count(bytes: name.text.utf8.count, line: line)
             try checkPasted(name, line: line)
             own.append(
                 OptionEntry(
-                    name: name.string, mark: mark(line), value: try convert(value, line: line)))
+                    name: name.text, mark: mark(line), value: try convert(value, line: line)))
         }
         var names = Set(own.map(\.name))
         return merged.filter { names.insert($0.name).inserted } + own
     }
 
     private mutating func mergedEntries(
-        _ node: Node, line: Int
+        _ node: YAMLNode, line: Int
     ) throws(OptionError) -> [OptionEntry] {
+        let sources = if case .sequence(let items) = node.content { items } else { [node] }
         var merged: [OptionEntry] = []
-        for source in node.sequence.map({ Array($0) }) ?? [node] {
-            guard case .mapping(let mapping) = source else {
+        for source in sources {
+            guard case .mapping(let pairs) = source.content else {
                 throw error(line, "'<<' needs a mapping or a list of mappings, such as *name")
             }
-            try count(line)
-            merged += try entries(of: mapping, line: line)
+            try count(source, line: line)
+            merged += try entries(of: pairs, line: line)
         }
         return merged
     }
 
     /// Returns a scalar's text. YAML's spellings of null yield an empty string.
-    private func text(of scalar: Node.Scalar, line: Int) throws(OptionError) -> String {
+    private func text(of scalar: YAMLNode.Scalar, line: Int) throws(OptionError) -> String {
         try checkPasted(scalar, line: line)
-        let isNull =
-            scalar.style == .plain && ["~", "null", "Null", "NULL"].contains(scalar.string)
-        return isNull ? "" : scalar.string
+        let isNull = scalar.isPlain && ["~", "null", "Null", "NULL"].contains(scalar.text)
+        return isNull ? "" : scalar.text
     }
 
-    private func checkPasted(_ scalar: Node.Scalar, line: Int) throws(OptionError) {
-        guard scalar.style == .plain else { return }
-        if scalar.string.unicodeScalars.first?.isCurlyQuote == true {
+    private func checkPasted(_ scalar: YAMLNode.Scalar, line: Int) throws(OptionError) {
+        guard scalar.isPlain else { return }
+        if scalar.text.unicodeScalars.first?.isCurlyQuote == true {
             throw error(line, "has curly quotes; use straight double quotes (\")")
         }
-        if scalar.string.unicodeScalars.contains(where: \.isInvisible) {
-            throw error(line, "'\(scalar.string)' has an invisible character; remove it")
-        }
-    }
-
-    private func syntaxError(_ cause: any Error, in source: YAMLText) -> OptionError {
-        switch cause as? YamlError {
-        case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
-            .composer(_, let problem, let mark, _):
-            return error(mark.line, "is not YAML: " + problem)
-        case .duplicatedKeysInMapping(let keys, let context):
-            let (key, first) = (keys.first ?? "", context.mark)
-            return error(
-                source.line(repeating: key, after: first.line, column: first.column) ?? first.line,
-                "'\(key)' appears twice (first on line \(first.line)); merge the two")
-        case .reader(let problem, let offset, _, let text):
-            let before = text.prefix(max(offset ?? 0, 0))
-            return error(before.count { $0 == "\n" } + 1, "is not YAML: " + problem)
-        default: return error(1, "is not YAML: \(cause)")  // foreign enum
+        if scalar.text.unicodeScalars.contains(where: \.isInvisible) {
+            throw error(line, "'\(scalar.text)' has an invisible character; remove it")
         }
     }
 }

@@ -5,27 +5,13 @@ import Policy
 /// YAML rejects tabs in indentation and takes no-break spaces as part of a name or value. Editors
 /// and web pages produce both, so they become plain spaces wherever that is unambiguous.
 struct YAMLText {
-    private let lines: [TextLine]
-    /// The normalised lines, in the same order.
-    private let normalised: [String]
+    /// The normalised lines, each with a line feed.
+    let text: String
 
     init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
-        lines = try TextFile.lines(bytes, path: path)
+        let lines = try TextFile.lines(bytes, path: path)
         try Self.checkIndentation(lines)
-        normalised = lines.map { Self.normalise($0.text) }
-    }
-
-    var text: String { normalised.joined(separator: "\n") + "\n" }
-
-    /// The line on which `key` appears again, at the column of its first occurrence. Yams reports
-    /// only the first occurrence. Lines and columns count from 1.
-    func line(repeating key: String, after line: Int, column: Int) -> Int? {
-        let spellings = [key, "\"\(key)\"", "'\(key)'"]
-        return normalised.indices.dropFirst(max(line, 0)).first { index in
-            let rest = normalised[index].drop { $0 == " " }
-            let name = String(rest.prefix { $0 != ":" }).trimmed
-            return normalised[index].count - rest.count == column - 1 && spellings.contains(name)
-        }.map { $0 + 1 }
+        text = lines.map { Self.normalise($0.text) }.joined(separator: "\n") + "\n"
     }
 
     /// The width of a tab is unknown, so a file must not indent with both tabs and spaces.

@@ -43,6 +43,46 @@ struct YAMLFormTests {
         #expect(tenants.allSatisfy { !$0.retainEnabled })
     }
 
+    @Test("an alias takes the latest anchor of its name, and tags are ignored")
+    func anchors() throws {
+        let text = "a: &n 1\nb: &n !!str 3\nloops: *n"
+        let outcome = ConfigurationDecoder.decode([try ConfigurationFile.parse(text, path: "f")])
+        #expect(outcome.configuration.loops == 3)
+    }
+
+    @Test("nesting is bounded, also through aliases")
+    func depth() {
+        let chain = (1...10_000).map { "k\($0): &a\($0) {x: *a\($0 - 1)}\n" }.joined()
+        for text in [
+            String(repeating: "[", count: 100_000), String(repeating: "- ", count: 100_000) + "x",
+            "k0: &a0 x\n" + chain,
+        ] {
+            #expect(problem(text).hasSuffix("is nested more than 256 levels deep"))
+        }
+        let deepest = String(repeating: "{a: ", count: 256) + String(repeating: "}", count: 256)
+        #expect(problem(deepest).isEmpty)
+    }
+
+    @Test("the expansion of aliases is bounded in values and in bytes")
+    func expansion() {
+        func list(_ item: String, _ count: Int) -> String {
+            "[" + Array(repeating: item, count: count).joined(separator: ",") + "]"
+        }
+        let uses = (1...2_000).map { "k\($0): *a\n" }.joined()
+        #expect(problem("k: &a \(list("x", 2_000))\n" + uses).hasSuffix("than 2000000 values"))
+        let long = String(repeating: "x", count: 1 << 16)
+        #expect(problem("k: &a '\(long)'\n" + uses).hasSuffix("than \(64 << 20) bytes"))
+    }
+
+    private func problem(_ text: String) -> String {
+        do {
+            _ = try ConfigurationFile.parse(text, path: "f")
+            return ""
+        } catch {
+            return error.description
+        }
+    }
+
     @Test(
         "an error names the line and the cause",
         arguments: [
@@ -52,6 +92,14 @@ struct YAMLFormTests {
             ("log:\n  level: info\n\tformat: json", "f:3: is indented with a tab"),
             ("l\u{0}o\u{0}g\u{0}", "f:1: is UTF-16"), ("log:\n  <<: 1", "f:2: '<<' needs"),
             ("loops: 1\nlog: a\u{1}b", "f:2: is not YAML"),
+            ("a: é\nb: é\nc: \u{1}\nd: 1", "f:3: is not YAML: control characters"),
+            (
+                "log: {level: info,\n  'level': debug}",
+                "f:2: 'level' appears twice (first on line 1)"
+            ),
+            ("loops: 1\nlog: *other", "f:2: is not YAML: found undefined alias"),
+            ("log: &self\n  level: *self", "f:2: is not YAML: found undefined alias"),
+            ("loops: 1\n---\nloops: 2", "f:2: is not YAML: but found another document"),
         ])
     func errors(text: String, start: String) {
         let error = #expect(throws: OptionError.self) {
