@@ -4,8 +4,9 @@ import PackageDescription
 
 // These environment variables apply only if the build is started in this directory, so they never
 // change what a dependent package gets:
-// - APUS_CORE=1 omits the targets that need large dependencies (Admin, apus). The codec, loops,
-//   state machines and broker then build and test in about a minute.
+// - APUS_CORE=1 omits every Swift package dependency, and the targets that need one or serve them
+//   (Admin, Integrations, apus). Only `make core`, the sanitizers and the mutants set it, each with
+//   a build folder of its own. The other make targets build with `--product` in `.build`.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
 //   the fuzz slices, which depend on everything. Used by Tests/Mutants.
@@ -197,8 +198,6 @@ if !coreOnly {
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
-        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
-        .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"),
         // Used only by Perf.
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
@@ -209,6 +208,7 @@ if !coreOnly {
         .library(name: "ApusKit", targets: ["ApusKit"]),
     ]
     targets += [
+        cShim("CCurl", links: ["curl"]),
         cShim("CYAML", links: ["yaml"]),
         .target(
             name: "Admin",
@@ -226,12 +226,10 @@ if !coreOnly {
         .target(
             name: "Integrations",
             dependencies: [
-                "Base", "MQTT", "Policy",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                "Base", "MQTT", "Policy", "CCurl", "COpenSSL",
                 .product(name: "JWTKit", package: "jwt-kit"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
         tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
@@ -250,11 +248,6 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
                 "ConfigurationFiles", "Integrations",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),
         tests("apusTests", ["Policy", "Base", "TestKit", "ConfigurationFiles"]),

@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import FoundationEssentials
 import HTTPTypes
 import HummingbirdCore
 import NIOCore

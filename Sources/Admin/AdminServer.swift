@@ -1,7 +1,7 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
+import Glibc
 import HTTPTypes
 import HummingbirdCore
 import Logging

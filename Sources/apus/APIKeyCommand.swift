@@ -1,6 +1,5 @@
 import ArgumentParser
 import Base
-import Foundation
 import Policy
 
 /// `apus apikey`: creates or removes a key for the HTTP API.

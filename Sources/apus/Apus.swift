@@ -1,6 +1,7 @@
 import ArgumentParser
 import Broker
-import Foundation
+import Glibc
+import Integrations
 
 /// The `apus` command line.
 @main
@@ -13,6 +14,11 @@ struct Apus: ParsableCommand {
             BackupCommand.self, RestoreCommand.self, FsckCommand.self,
             HealthCommand.self, CtlCommand.self,
         ])
+
+    static func main() {
+        HTTPTransport.prepareProcess()
+        main(nil)
+    }
 }
 
 /// The version of this build.

@@ -1,7 +1,6 @@
 import Base
 import Broker
 import EventLoops
-import Foundation
 import Policy
 
 /// Adapts the configured addresses to this host at startup.
@@ -27,14 +26,12 @@ enum NodeAddress {
     private static func watch(
         _ locator: NodeLocator, _ location: NodeLocator.Location, _ log: ProcessLog
     ) {
-        let thread = Thread {
+        DetachedThread.start(name: "address") {
             while true {
                 ThreadPause.wait(for: watchInterval)
                 guard let address = locator.correction(of: location) else { continue }
                 return SelfRestart.begin(log, "cluster.address now resolves to \(address)")
             }
         }
-        thread.name = "address"
-        thread.start()
     }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
 import ConfigurationFiles
-import Foundation
+import FoundationEssentials
 import Policy
 
 /// The command-line arguments that select option sources.
@@ -36,12 +36,5 @@ struct OptionArguments: ParsableArguments {
         outcome.errors = errors + arguments.errors + outcome.errors
         outcome.warnings = environment.warnings + outcome.warnings
         return outcome
-    }
-}
-
-/// Writes errors and warnings to standard error.
-enum Terminal {
-    static func printError(_ text: String) {
-        FileHandle.standardError.write(Data((text + "\n").utf8))
     }
 }

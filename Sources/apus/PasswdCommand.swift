@@ -1,6 +1,6 @@
 import ArgumentParser
 import Base
-import Foundation
+import Glibc
 import Policy
 
 /// `apus passwd`: adds, updates or removes a user in a password file.
@@ -67,7 +67,7 @@ enum PasswordPrompt {
     }
 
     private static func ask(_ prompt: String) -> String {
-        FileHandle.standardError.write(Data(prompt.utf8))
+        StandardError.write(prompt)
         var before = termios()
         tcgetattr(STDIN_FILENO, &before)
         var silent = before
@@ -75,7 +75,7 @@ enum PasswordPrompt {
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent)
         defer {
             tcsetattr(STDIN_FILENO, TCSAFLUSH, &before)
-            FileHandle.standardError.write(Data("\n".utf8))
+            StandardError.write("\n")
         }
         return readLine(strippingNewline: true) ?? ""
     }

@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import Glibc
 
 /// Exits a node that was removed from its cluster or has already left it. No other node will talk
 /// to it, and its data is obsolete.

@@ -57,6 +57,13 @@ enum ImportRules {
         if row.imports.contains(module) { return nil }
         if row.layer >= 8 && Layers.librariesFromLayer8.contains(module) { return nil }
         if row.layer >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
+        if row.layer >= 8 && Layers.librariesWithICU.contains(module) {
+            if Layers.modulesWithICU.contains(name) { return nil }
+            return (
+                "\(name) imports \(module), which links ICU into apus",
+                "import FoundationEssentials, and Glibc for the C library"
+            )
+        }
         if let other = Layers.row(module) {
             let position = other.layer == row.layer ? "the same layer" : "layer \(other.layer)"
             return (

@@ -36,8 +36,10 @@ enum Layers {
             imports: [
                 "Base", "MQTT", "EventLoops", "Cluster", "KV", "Policy", "Broker", "CResources",
             ]),
-        Row(module: "Integrations", layer: 8, imports: ["Base", "MQTT", "Policy"]),
-        Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
+        Row(
+            module: "Integrations", layer: 8,
+            imports: ["Base", "MQTT", "Policy", "CCurl", "COpenSSL"]),
+        Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy", "CYAML"]),
         Row(
             module: "ApusKit", layer: 9,
             imports: [
@@ -53,18 +55,25 @@ enum Layers {
     ]
 
     static let shims: Set<String> = [
-        "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources",
+        "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources", "CCurl", "CYAML",
     ]
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
     /// reach the C library only through CLinux, so that all calls are in one place.
     static let librariesFromLayer8: Set<String> = [
-        "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization", "Logging",
-        "Hummingbird", "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
-        "AsyncHTTPClient", "JWTKit", "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
-        "NIOFoundationCompat", "NIOSSL", "Yams",
+        "FoundationEssentials", "Glibc", "Synchronization", "Logging", "Hummingbird",
+        "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes", "JWTKit",
+        "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
+
+    /// The libraries that link ICU, which would double the size of `apus`.
+    static let librariesWithICU: Set<String> = [
+        "Foundation", "FoundationInternationalization", "FoundationNetworking",
+        "NIOFoundationCompat",
+    ]
+    /// The modules that are not part of `apus`, and may therefore use `librariesWithICU`.
+    static let modulesWithICU: Set<String> = ["ApusKit"]
 
     /// The imports that a test or performance program may use in addition to this repository's
     /// modules.
@@ -81,7 +90,7 @@ enum Layers {
         "Checker",
         // Run records and their reports, and the load generator.
         "PerfReport", "PerfLoad",
-        "HummingbirdTesting", "AsyncHTTPClient", "Logging", "HTTPTypes", "NIOCore", "Yams",
+        "HummingbirdTesting", "Logging", "HTTPTypes", "NIOCore",
     ]
 
     /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
@@ -93,6 +102,6 @@ enum Layers {
     /// The modules that a file under `Core` may never import, regardless of its module's row.
     static let forbiddenInCore: Set<String> = [
         "EventLoops", "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "Glibc", "Foundation",
-        "Synchronization",
+        "FoundationEssentials", "Synchronization",
     ]
 }

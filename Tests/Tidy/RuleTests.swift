@@ -78,6 +78,13 @@ struct RuleTests {
             rule: ImportRules.imports, path: "Sources/Admin/A.swift",
             bad: "import ArgumentParser", good: "import Hummingbird"),
         RuleSample(
+            rule: ImportRules.imports, path: "Sources/Admin/A.swift",
+            bad: "import Foundation", good: "import FoundationEssentials\nimport Glibc"),
+        RuleSample(
+            rule: ImportRules.imports, path: "Sources/apus/A.swift",
+            bad: "import class Foundation.Thread", good: "import Foundation",
+            goodPath: "Sources/ApusKit/A.swift"),
+        RuleSample(
             rule: ImportRules.core, path: "Sources/Broker/Core/Session.swift",
             bad: "import EventLoops", good: "import MQTT"),
         RuleSample(

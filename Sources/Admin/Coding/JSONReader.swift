@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// Why a document is not valid JSON.
 package struct JSONError: Error, Equatable, CustomStringConvertible {
@@ -6,19 +6,8 @@ package struct JSONError: Error, Equatable, CustomStringConvertible {
 
     init(_ problem: String, offset: Int) { description = "\(problem), at byte \(offset)" }
 
-    /// Extracts the reason from an error of `JSONDecoder`.
-    init(_ error: any Error) {
-        if let error = error as? JSONError {
-            self = error
-        } else if case DecodingError.dataCorrupted(let context) = error,
-            let cause = context.underlyingError as NSError?,
-            let reason = cause.userInfo[NSDebugDescriptionErrorKey] as? String
-        {
-            description = "invalid JSON: \(reason)"
-        } else {
-            description = "invalid JSON"
-        }
-    }
+    /// An error of `JSONDecoder` carries no reason.
+    init(_ error: any Error) { description = (error as? JSONError)?.description ?? "invalid JSON" }
 }
 
 /// Decodes JSON with `JSONDecoder`, after `JSONStructure` has accepted it.

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// Rejects what `JSONDecoder` would tolerate: encodings other than UTF-8, duplicate members,
 /// trailing commas, malformed numbers, and documents beyond `AdminLimits`. It leaves the grammar to

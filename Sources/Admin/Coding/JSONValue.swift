@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// A JSON document whose shape is not known at compile time, such as the OpenAPI document. Requests
 /// and responses have Codable types of their own.

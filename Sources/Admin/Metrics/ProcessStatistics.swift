@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import Glibc
 
 /// Process statistics from the kernel. A value is nil if the system does not report it.
 enum ProcessStatistics {

@@ -49,7 +49,7 @@ final class Callback: Sendable {
         self.environment = environment
         client = OutboundHTTP(
             connectionsMax: options.connections, requestsMax: Self.pendingMax,
-            authorities: options.authorities)
+            authorities: options.authorities, authoritiesOption: name + ".authorities")
     }
 
     private static func credentials(_ path: String) throws(PolicyFileError) -> [(String, String)] {

@@ -1,5 +1,5 @@
 import Base
-import Foundation
+import FoundationEssentials
 import Policy
 
 /// The method `http`: a callback decides whether a client may log in. If the callback fails, the

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// A callback's decision, parsed from its response.
 struct CallbackResponse: Decodable, Sendable {

@@ -1,16 +1,15 @@
-import AsyncHTTPClient
-import Foundation
-import NIOCore
-import NIOPosix
-import NIOSSL
+import Base
+import FoundationEssentials
 import Synchronization
 
-/// The HTTP client for callbacks, key sets and webhooks. Safe to use from any thread.
+/// The HTTP client for callbacks, key sets and webhooks. Safe to use from any task.
 ///
-/// It follows no redirects and decompresses nothing. A request has one deadline, which covers
-/// connecting, sending and reading the whole response. Every feature has an instance of its own,
-/// so a server that hangs cannot use up the connections of another feature. All instances share
-/// one thread, which starts with the first of them.
+/// It follows no redirects, uses no proxy and decompresses nothing. A request has one deadline,
+/// which covers the wait for a connection, connecting, sending and reading the whole response. A
+/// request is sent again if a reused connection ends before the first byte of the response.
+///
+/// Every feature has an instance of its own, with one `HTTPTransport` for each configured server,
+/// so a server that hangs cannot use up the connections of another.
 package final class OutboundHTTP: Sendable {
     /// A request. It is a POST if it has a body, and a GET otherwise.
     package struct Request: Sendable {
@@ -33,11 +32,7 @@ package final class OutboundHTTP: Sendable {
         }
     }
 
-    /// A complete response with any status, including redirects.
-    package struct Response: Sendable {
-        package var status: Int
-        package var body: [UInt8]
-    }
+    package typealias Response = HTTPExchange.Response
 
     /// Why a request has no response. The text contains no part of the URL but host and port.
     package enum Failure: Error, Equatable, CustomStringConvertible {
@@ -55,89 +50,79 @@ package final class OutboundHTTP: Sendable {
         }
     }
 
-    private let client: HTTPClient
+    private let settings: HTTPTransport.Settings
     private let requestsMax: Int
+    private let authoritiesOption: String
+    private let transports = Guarded<[HTTPOrigin: HTTPTransport]>([:])
     private let inFlight = Atomic(0)
 
     /// `connectionsMax` applies to each server. Further requests wait for a connection, up to
     /// `requestsMax` in all. `authorities` is a PEM file of CA certificates that replace the
-    /// system's, or empty.
-    package init(connectionsMax: Int = 64, requestsMax: Int = 4_096, authorities: String = "") {
-        var configuration = HTTPClient.Configuration(redirectConfiguration: .disallow)
-        configuration.httpVersion = .http1Only
-        configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = connectionsMax
-        // Report a refused connection at once, instead of retrying until the deadline.
-        configuration.connectionPool.retryConnectionEstablishment = false
-        // Many servers close idle connections after 5 s. Close first, so that no request races it.
-        configuration.connectionPool.idleTimeout = .seconds(4)
-        if !authorities.isEmpty {
-            var tls = TLSConfiguration.makeClientConfiguration()
-            tls.trustRoots = .file(authorities)
-            configuration.tlsConfiguration = tls
-        }
-        client = HTTPClient(eventLoopGroup: BackgroundTasks.group, configuration: configuration)
+    /// system's, or empty. Errors name `authoritiesOption` as the place to set it.
+    package init(
+        connectionsMax: Int = 64, requestsMax: Int = 4_096, authorities: String = "",
+        authoritiesOption: String = "the option 'authorities'"
+    ) {
+        var settings = HTTPTransport.Settings()
+        settings.connectionsMax = connectionsMax
+        settings.reusesConnections = true
+        settings.trust = authorities.isEmpty ? .system : .file(authorities)
+        self.settings = settings
         self.requestsMax = requestsMax
+        self.authoritiesOption = authoritiesOption
+        // Clients are created off the loops, which later start their tasks through this group.
+        _ = BackgroundTasks.group
     }
-
-    deinit { client.shutdown { [client] _ in withExtendedLifetime(client) {} } }
 
     /// Returns why `url` cannot be requested, or nil if it can.
     package static func problem(url: String) -> String? {
-        guard let parsed = URL(string: url, encodingInvalidCharacters: false),
-            ["http", "https"].contains(parsed.scheme?.lowercased()), parsed.host?.isEmpty == false,
-            (1...65_535).contains(parsed.port ?? 80)
-        else { return "must be a URL that begins with http:// or https://" }
+        guard let parsed = parse(url), HTTPOrigin(parsed) != nil else {
+            return "must be a URL that begins with http:// or https://"
+        }
         return parsed.user == nil ? nil : "must not contain a user name or password"
     }
 
     /// Returns why the file cannot be used as `authorities`, or nil if it can.
     package static func problem(authorities path: String) -> String? {
-        if path.isEmpty || (try? NIOSSLCertificate.fromPEMFile(path))?.isEmpty == false {
-            return nil
-        }
+        if path.isEmpty || PEMText.hasCertificates((try? FileBytes.read(path)) ?? []) { return nil }
         return "cannot be read as CA certificates in PEM format"
     }
 
     package func send(_ request: Request) async throws(Failure) -> Response {
         defer { inFlight.subtract(1, ordering: .relaxed) }
         guard inFlight.add(1, ordering: .relaxed).newValue <= requestsMax else { throw .busy }
-        do {
-            var outgoing = try HTTPClient.Request(
-                url: request.url, method: request.body == nil ? .GET : .POST,
-                body: request.body.map { .bytes($0) })
-            outgoing.headers.add(name: "User-Agent", value: "apus")
-            for header in request.headers {
-                outgoing.headers.replaceOrAdd(name: header.name, value: header.value)
-            }
-            let collector = ResponseAccumulator(
-                request: outgoing, maxBodySize: request.responseBytesMax)
-            let response = try await client.execute(
-                request: outgoing, delegate: collector,
-                deadline: .now() + TimeAmount(request.timeout)
-            ).futureResult.get()
-            return Response(
-                status: Int(response.status.code),
-                body: response.body.map { Array($0.readableBytesView) } ?? [])
-        } catch {
-            throw Self.failure(error, request)
+        guard let origin = Self.parse(request.url).flatMap(HTTPOrigin.init) else {
+            throw .failed("the URL is not valid")
+        }
+        let exchange = HTTPExchange(
+            request.body == nil ? .get : .post, url: request.url, headers: request.headers,
+            body: request.body ?? [], timeout: request.timeout,
+            responseBytesMax: request.responseBytesMax)
+        return try await transport(to: origin).send(exchange)
+            .mapError { failure($0, at: origin) }.get()
+    }
+
+    private static func parse(_ url: String) -> URL? {
+        URL(string: url, encodingInvalidCharacters: false)
+    }
+
+    private func transport(to origin: HTTPOrigin) -> HTTPTransport {
+        transports.withLock { transports in
+            let transport = transports[origin] ?? HTTPTransport(settings)
+            transports[origin] = transport
+            return transport
         }
     }
 
-    private static func failure(_ error: any Error, _ request: Request) -> Failure {
-        if error is ResponseAccumulator.ResponseTooBigError {
-            return .failed("the response is longer than \(request.responseBytesMax) bytes")
+    private func failure(_ cause: HTTPFailure, at origin: HTTPOrigin) -> Failure {
+        let start = "cannot connect to \(origin.authority): "
+        return switch cause {
+        case .connectTimedOut, .timedOut: .timedOut
+        case .nameNotFound: .failed(start + "name not found")
+        case .untrustedCertificate: .failed(start + "\(cause); see \(authoritiesOption)")
+        case .unreachable, .certificateForOtherName, .notTLS, .handshakeFailed:
+            .failed(start + cause.description)
+        case .invalid, .bodyTooLong, .broken: .failed(cause.description)
         }
-        if let error = error as? NIOConnectionError {
-            let cause = (error.connectionErrors.first?.error as? IOError)
-                .map { String(cString: strerror($0.errnoCode)) }
-            return .failed(
-                "cannot connect to \(error.host):\(error.port): \(cause ?? "name not found")")
-        }
-        guard let error = error as? HTTPClientError else { return .failed("\(error)") }
-        let timeouts: [HTTPClientError] = [
-            .deadlineExceeded, .connectTimeout, .getConnectionFromPoolTimeout, .tlsHandshakeTimeout,
-        ]
-        // The full description may quote a header value, which can be a secret.
-        return timeouts.contains(error) ? .timedOut : .failed(error.shortDescription)
     }
 }

@@ -38,7 +38,9 @@ final class RemoteKeySet: Sendable {
         self.options = options
         self.environment = environment
         source = TokenKey.source(of: Array(options.jwksURL.utf8))
-        client = OutboundHTTP(connectionsMax: 1, authorities: options.authorities)
+        client = OutboundHTTP(
+            connectionsMax: 1, authorities: options.authorities,
+            authoritiesOption: "authentication.jwt.authorities")
         var first = State()
         if let previous, previous.source == source {
             (first.keys, first.fetchedAt) = previous.state.withLock { ($0.keys, $0.fetchedAt) }

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import Policy
 
 /// The fields of a token's header that select a key. Nothing in it is trusted: keys and URLs that

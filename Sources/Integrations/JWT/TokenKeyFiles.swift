@@ -1,4 +1,3 @@
-import Foundation
 import JWTKit
 import Policy
 
@@ -32,13 +31,14 @@ enum TokenKeyFiles {
 
     private static func publicKeys(_ path: String) throws(PolicyFileError) -> [TokenKey] {
         let bytes = try PolicyFiles.bytes(path)
-        let text = String(decoding: bytes, as: UTF8.self).replacingOccurrences(of: "\r", with: "")
+        let text = String(decoding: bytes.filter { $0 != 0x0D }, as: UTF8.self)
         if text.contains("PRIVATE KEY-----") {
             throw PolicyFileError(
                 path: path, problem: "holds a private key",
                 remedy: "extract the public key with: openssl pkey -pubout -in FILE")
         }
-        let blocks = text.components(separatedBy: "-----BEGIN").dropFirst().map(block)
+        let blocks = text.split(separator: "-----BEGIN", omittingEmptySubsequences: false)
+            .dropFirst().map(block)
         let keys = WebKeySet.keys(in: bytes) ?? blocks.compactMap(material).map { TokenKey($0) }
         guard !keys.isEmpty, keys.count >= blocks.count else {
             throw PolicyFileError(
@@ -49,8 +49,8 @@ enum TokenKeyFiles {
     }
 
     /// Restores a PEM block from the text after its `-----BEGIN`, without what follows its end.
-    private static func block(_ rest: String) -> String {
-        let lines = rest.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
+    private static func block(_ rest: Substring) -> String {
+        let lines = rest.split(separator: "\n").map { String($0).trimmed }
         let end = lines.firstIndex { $0.hasPrefix("-----END") } ?? lines.count
         return "-----BEGIN " + lines.prefix(end + 1).joined(separator: "\n")
     }

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import JWTKit
 
 /// Decodes a JSON Web Key Set (RFC 7517). Entries that cannot verify signatures are skipped, as the

@@ -1,9 +1,8 @@
 import Admin
 import Base
 import Broker
+import EventLoops
 import KV
-import NIOCore
-import NIOPosix
 
 /// Writes a backup from the exports of all ranges, in key order.
 ///
@@ -14,7 +13,7 @@ import NIOPosix
 struct BackupDownload {
     /// How often the export of one range is attempted, and the pause between attempts.
     private static let attemptsMax = 10
-    private static let retryPause = TimeAmount.seconds(1)
+    private static let retryPause = Duration.seconds(1)
     private static let progressInterval = Duration.seconds(1)
     /// The flag and the checksum that precede the bytes of a response.
     private static let headBytes = 5
@@ -52,8 +51,7 @@ struct BackupDownload {
                 Terminal.printError("retrying a range: \(error.text.printable)")
             }
             try Self.writing { () throws(FileError) in try writer.rollBack(to: before) }
-            let loop = MultiThreadedEventLoopGroup.singleton.any()
-            try? loop.scheduleTask(in: Self.retryPause) {}.futureResult.wait()
+            ThreadPause.wait(for: Self.retryPause)
         }
     }
 
@@ -67,13 +65,13 @@ struct BackupDownload {
     private mutating func copyRange(at start: String, to file: Int) throws(CtlError) -> String? {
         let store = "\(writer.manifest.files[file].store)"
         let export = try client.send(
-            .POST, "backup/exports", body: ["store": .text(store), "start": .text(start)])
+            .post, "backup/exports", body: ["store": .text(store), "start": .text(start)])
         let path = APIPath("backup", "exports", export["id"]?.text ?? "")
         do throws(CtlError) {
             try describe(export)
             try copyRows(from: path, to: file)
         } catch {
-            _ = try? client.send(.DELETE, path)
+            _ = try? client.send(.delete, path)
             throw error
         }
         rangeCount += 1

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Broker
 import EventLoops
-import Foundation
+import Glibc
 import KV
 
 /// `apus restore`: makes the data directory of a new single node from a backup.

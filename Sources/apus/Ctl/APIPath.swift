@@ -1,11 +1,10 @@
 import Admin
-import Foundation
-import NIOHTTP1
+import Integrations
 
 /// A path below `/api/v1/` with its query. Names and values are percent-encoded.
 struct APIPath {
-    private static let unreserved = CharacterSet(
-        charactersIn: "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_~")
+    private static let unreserved = Set(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_~".utf8)
 
     private(set) var text: String
 
@@ -21,14 +20,19 @@ struct APIPath {
     }
 
     private static func encoded(_ text: String) -> String {
-        text.addingPercentEncoding(withAllowedCharacters: unreserved) ?? ""
+        text.utf8.map { byte in
+            unreserved.contains(byte)
+                ? String(Unicode.Scalar(byte))
+                : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+        }.joined()
     }
 }
 
 extension APIClient {
     @discardableResult
     func send(
-        _ method: HTTPMethod, _ path: APIPath, body: JSONValue? = nil, headers: HTTPHeaders = [:]
+        _ method: HTTPExchange.Method, _ path: APIPath, body: JSONValue? = nil,
+        headers: HTTPExchange.Headers = []
     ) throws(CtlError) -> JSONValue {
         try send(method, path.text, body: body, headers: headers)
     }

@@ -1,6 +1,6 @@
 import Admin
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 
 /// `apus ctl balancer`: shows and controls automatic splits and moves in the whole cluster.
 struct BalancerCommand: ParsableCommand {
@@ -16,7 +16,7 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.GET, "cluster/balancer")
+            let response = try client.send(.get, "cluster/balancer")
             let isPaused = response["isPaused"]?.flag == true
             let loops = try response.items("loops").map {
                 ["node", "loop", "utilizationPercent", "rangesLed", "load"].map($0.cell)
@@ -58,7 +58,7 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.POST, "cluster/balancer/pause")
+            try client.send(.post, "cluster/balancer/pause")
             return CtlReport(json: ["isPaused": .flag(true)], text: "The balancer is paused.")
         }
     }
@@ -70,7 +70,7 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, "cluster/balancer/pause")
+            try client.send(.delete, "cluster/balancer/pause")
             return CtlReport(json: ["isPaused": .flag(false)], text: "The balancer is not paused.")
         }
     }

@@ -54,7 +54,7 @@ struct BansCommand: ParsableCommand {
                 kind.rawValue: .text(name), "durationSeconds": duration?.json,
                 "reason": reason.json,
             ])
-            let ban = try client.send(.POST, scope.add(to: APIPath("bans")), body: body)
+            let ban = try client.send(.post, scope.add(to: APIPath("bans")), body: body)
             let end = ban["expiresAt"] == nil ? "" : " until " + ban.cell("expiresAt")
             return CtlReport(json: ban, text: "The \(kind) \(name.printable) is banned\(end).")
         }
@@ -70,7 +70,7 @@ struct BansCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
+            try client.send(.delete, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
             return .done("deleted", "The ban of the \(kind) \(name)")
         }
     }

@@ -18,7 +18,7 @@ struct BatchImport {
             let response: JSONValue
             do throws(CtlError) {
                 response = try client.send(
-                    .POST, APIPath("import", kind).with(["tenant": tenant]),
+                    .post, APIPath("import", kind).with(["tenant": tenant]),
                     body: .object([JSONMember(kind, batch)]))
             } catch {
                 throw error.after(importing: start, of: entries.count, kind)

@@ -60,7 +60,7 @@ struct ClientsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let found = try client.send(.GET, session.path())
+            let found = try client.send(.get, session.path())
             let subscriptions = try found.items("subscriptions")
             let parts = [
                 found.details(without: ["connection", "subscriptions"]),
@@ -137,7 +137,7 @@ struct ClientsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(
-                .DELETE, session.path().with(["discard": "true", "will": "\(!noWill)"]))
+                .delete, session.path().with(["discard": "true", "will": "\(!noWill)"]))
             return .done("deleted", "Session \(session.clientID)")
         }
     }
@@ -180,7 +180,7 @@ extension APIClient {
         repeat {
             let progress: JSONValue
             do throws(CtlError) {
-                progress = try send(.POST, path, body: .object((body.members ?? []) + continuation))
+                progress = try send(.post, path, body: .object((body.members ?? []) + continuation))
             } catch {
                 throw count == 0 ? error : CtlError(error.kind, "\(error.text); \(count) are done")
             }

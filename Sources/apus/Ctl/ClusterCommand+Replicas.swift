@@ -23,7 +23,7 @@ extension ClusterCommand {
             if let voters {
                 guard let store else { throw CtlError(.usage, "--voters requires --store") }
                 try client.send(
-                    .PUT, "cluster/replicas/" + store, body: ["voters": .integer(voters)])
+                    .put, "cluster/replicas/" + store, body: ["voters": .integer(voters)])
                 guard waiting.wait else {
                     return CtlReport(
                         json: ["store": .text(store), "voters": .integer(voters)],
@@ -44,7 +44,7 @@ extension ClusterCommand {
         }
 
         private func list(_ client: APIClient) throws(CtlError) -> [JSONValue] {
-            try client.send(.GET, "cluster/replicas").items("stores").filter {
+            try client.send(.get, "cluster/replicas").items("stores").filter {
                 store == nil || $0["store"]?.text == store
             }
         }

@@ -10,7 +10,7 @@ extension ClusterCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.GET, "cluster/version")
+            let response = try client.send(.get, "cluster/version")
             let head = ["ID", "RELEASE", "OLDEST", "NEWEST", "CURRENT", "NAME"]
             let fields = ["id", "release", "oldestVersion", "newestVersion", "isCurrent", "name"]
             let rows = try response.items("nodes").map { fields.map($0.cell) }
@@ -38,7 +38,7 @@ extension ClusterCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.POST, "cluster/finalize")
+            let response = try client.send(.post, "cluster/finalize")
             let word = response["previousVersion"] == response["activeVersion"] ? "already" : "now"
             return CtlReport(
                 json: response,

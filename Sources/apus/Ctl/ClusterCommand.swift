@@ -19,7 +19,7 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.GET, "cluster/nodes")
+            let response = try client.send(.get, "cluster/nodes")
             let head = [
                 "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION", "NAME",
             ]
@@ -30,7 +30,7 @@ struct ClusterCommand: ParsableCommand {
             let rows: [[String]] = try response.items("nodes").map { node in
                 [node.cell("id"), Self.state(of: node)] + fields.map(node.cell)
             }
-            let ranges = try client.send(.GET, "cluster/ranges").items("ranges")
+            let ranges = try client.send(.get, "cluster/ranges").items("ranges")
             let lost = ranges.count { $0["hasMajority"]?.flag == false }
             let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
@@ -65,7 +65,7 @@ struct ClusterCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)
             let query = store.map { "?store=" + $0 } ?? ""
-            let response = try client.send(.GET, "cluster/ranges" + query)
+            let response = try client.send(.get, "cluster/ranges" + query)
             let head = [
                 "RANGE", "START", "END", "BYTES", "KEYS", "LOAD", "MAJORITY", "LEADER", "LOOP",
                 "VOTERS", "LEARNERS",
@@ -98,7 +98,7 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.POST, "cluster/init")
+            let response = try client.send(.post, "cluster/init")
             return CtlReport(
                 json: response, text: "Node \(response.cell("node")) has bootstrapped a cluster.")
         }
@@ -133,7 +133,7 @@ struct ClusterCommand: ParsableCommand {
                 }
             }
             let response = try client.send(
-                .POST, "cluster/recover",
+                .post, "cluster/recover",
                 body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
             let ranges = try response.items("ranges").compactMap(\.text)
             var lines = [

@@ -1,7 +1,8 @@
 import Admin
 import ArgumentParser
 import Base
-import Foundation
+import FoundationEssentials
+import Policy
 
 /// `apus ctl`: sends an operator's requests to a running node over its HTTP API.
 ///
@@ -53,7 +54,7 @@ struct CtlError: Error {
         case usage = 64
 
         /// The kind of an error response of a node.
-        init(status: UInt) {
+        init(status: Int) {
             self = status == 504 ? .outcomeUnknown : status >= 500 ? .unavailable : .refused
         }
     }
@@ -61,9 +62,9 @@ struct CtlError: Error {
     let kind: Kind
     let text: String
     /// The HTTP status, if the node refused the request.
-    let status: UInt?
+    let status: Int?
 
-    init(_ kind: Kind, _ text: String, status: UInt? = nil) {
+    init(_ kind: Kind, _ text: String, status: Int? = nil) {
         self.status = status
         self.kind = kind
         self.text = text
@@ -104,7 +105,7 @@ struct CtlOptions: ParsableArguments {
         }
         guard timeout > 0 else { throw CtlError(.usage, "--timeout must be at least 1") }
         return APIClient(
-            address: address, key: try key(), timeoutSeconds: Int64(timeout),
+            address: address, key: try key(), timeoutSeconds: Int(timeout),
             tls: try tls.load(for: address))
     }
 
@@ -120,7 +121,7 @@ struct CtlOptions: ParsableArguments {
                 throw CtlError(.usage, "\(error)")
             }
         }
-        let key = text.trimmingCharacters(in: .whitespacesAndNewlines)
+        let key = text.trimmed
         guard key.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
             throw CtlError(
                 .usage,

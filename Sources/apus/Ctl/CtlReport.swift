@@ -1,5 +1,5 @@
 import Admin
-import Foundation
+import FoundationEssentials
 
 /// The output of a subcommand, as JSON and as human-readable text.
 struct CtlReport {
@@ -14,10 +14,9 @@ struct CtlReport {
         let line = asJSON ? json.encoded : Array(text.utf8)
         let bytes = (asJSON ? nil : raw) ?? line + [0x0A]
         do {
-            try FileHandle.standardOutput.write(contentsOf: bytes)
+            try Terminal.write(bytes)
         } catch {
-            // A reader such as `head` may close the pipe once it has seen enough.
-            if errno == EPIPE { return }
+            if error.isClosedPipe { return }
             throw CtlError(
                 .outcomeUnknown, "the request succeeded, but its output cannot be written")
         }

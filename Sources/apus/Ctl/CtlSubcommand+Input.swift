@@ -1,6 +1,5 @@
 import Admin
 import Base
-import Foundation
 
 extension CtlSubcommand {
     /// Splits arguments of the form `NAME=VALUE`.
@@ -22,13 +21,16 @@ extension CtlSubcommand {
         guard path == "-" else {
             return try CtlError.reading { try FileBytes.read(path, limit: bytesMax) }
         }
-        let data = try CtlError.reading {
-            try FileHandle.standardInput.read(upToCount: bytesMax + 1)
+        let bytes: [UInt8]?
+        do {
+            bytes = try Terminal.readInput(bytesMax: bytesMax)
+        } catch {
+            throw CtlError(.usage, "cannot read standard input: \(error)")
         }
-        guard data?.count ?? 0 <= bytesMax else {
+        guard let bytes else {
             throw CtlError(.usage, "standard input is longer than \(bytesMax) bytes")
         }
-        return Array(data ?? Data())
+        return bytes
     }
 }
 
@@ -39,6 +41,6 @@ extension CtlReport {
             omittingEmptySubsequences: false, whereSeparator: \.isNewline)
         self.init(
             json: json, text: lines.map { String($0).printable }.joined(separator: "\n"),
-            raw: isatty(STDOUT_FILENO) == 1 ? nil : content)
+            raw: Terminal.isStandardOutput ? nil : content)
     }
 }

@@ -35,7 +35,7 @@ struct KeysCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let key = try client.send(
-                .POST, scope.add(to: APIPath("keys")),
+                .post, scope.add(to: APIPath("keys")),
                 body: ["name": .text(name), "role": .text(role)])
             return CtlReport(json: key, text: key.cell("key"))
         }
@@ -50,7 +50,7 @@ struct KeysCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, scope.add(to: APIPath("keys", name)))
+            try client.send(.delete, scope.add(to: APIPath("keys", name)))
             return .done("deleted", "Key \(name)")
         }
     }
@@ -77,7 +77,7 @@ struct KeysCommand: ParsableCommand {
                     "tenant": key.tenant.map { .text($0.text) }, "sha256": .text(digest.joined()),
                 ])
                 do throws(CtlError) {
-                    try client.send(.POST, APIPath("keys"), body: body)
+                    try client.send(.post, APIPath("keys"), body: body)
                 } catch {
                     guard error.status == 409 else {
                         throw error.after(importing: done, of: keys.count, "keys")
@@ -103,7 +103,7 @@ struct WhoAmICommand: CtlSubcommand {
     @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-        let caller = try client.send(.GET, "whoami")
+        let caller = try client.send(.get, "whoami")
         return CtlReport(json: caller, text: caller.details())
     }
 }

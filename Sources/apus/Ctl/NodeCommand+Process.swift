@@ -11,7 +11,7 @@ extension NodeCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.POST, "reload")
+            let response = try client.send(.post, "reload")
             let parts = try response.items("reloaded").compactMap(\.text).joined(separator: "; ")
             return CtlReport(json: response, text: "Reloaded: \(parts.printable).")
         }
@@ -32,8 +32,8 @@ extension NodeCommand {
             ])
             let levels =
                 level == nil && events == nil
-                ? try client.send(.GET, "log-level")
-                : try client.send(.PUT, "log-level", body: change)
+                ? try client.send(.get, "log-level")
+                : try client.send(.put, "log-level", body: change)
             return CtlReport(json: levels, text: levels.details())
         }
     }

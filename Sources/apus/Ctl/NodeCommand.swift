@@ -1,8 +1,7 @@
 import Admin
 import ArgumentParser
 import Base
-import NIOCore
-import NIOPosix
+import EventLoops
 
 /// `apus ctl node`: commands for one node of the cluster, sent through the API of any node.
 struct NodeCommand: ParsableCommand {
@@ -22,7 +21,7 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            try client.send(.POST, node.path + "/drain")
+            try client.send(.post, node.path + "/drain")
             guard waiting.wait else { return node.report("draining") }
             try waiting.poll { () throws(CtlError) in try obstacle(node, client) }
             return node.report("drained")
@@ -35,7 +34,7 @@ struct NodeCommand: ParsableCommand {
             guard now["isDrained"]?.flag == true else { return "the node is not drained" }
             // A range keeps its leader if no other voter can take over.
             let transferees = nodes.filter(\.isInService).map(\.id)
-            let led = try client.send(.GET, "cluster/ranges").items("ranges").count { range in
+            let led = try client.send(.get, "cluster/ranges").items("ranges").count { range in
                 range["leader"] == node.id
                     && (range["voters"]?.list ?? []).contains(where: transferees.contains)
             }
@@ -57,7 +56,7 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            try client.send(.DELETE, node.path + "/drain")
+            try client.send(.delete, node.path + "/drain")
             return node.report("undrained")
         }
     }
@@ -79,7 +78,7 @@ struct NodeCommand: ParsableCommand {
                 throw CtlError(
                     .usage, "--wait requires the --url of a node other than the one that leaves")
             }
-            try client.send(.POST, node.path + "/leave")
+            try client.send(.post, node.path + "/leave")
             guard waiting.wait else { return node.report("leaving") }
             try waiting.poll { () throws(CtlError) in
                 let now = try ListedNode.all(client).first { $0.id == node.id }
@@ -103,7 +102,7 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            try client.send(.DELETE, node.path + (force ? "?force=true" : ""))
+            try client.send(.delete, node.path + (force ? "?force=true" : ""))
             return node.report("evicted")
         }
     }
@@ -140,7 +139,7 @@ struct ListedNode {
     let json: JSONValue
 
     static func all(_ client: APIClient) throws(CtlError) -> [ListedNode] {
-        try client.send(.GET, "cluster/nodes").items("nodes").map { ListedNode(json: $0) }
+        try client.send(.get, "cluster/nodes").items("nodes").map { ListedNode(json: $0) }
     }
 
     var id: JSONValue { json["id"] ?? .null }
@@ -158,7 +157,7 @@ struct ListedNode {
 
 /// Whether, and for how long, a subcommand waits for its operation to complete.
 struct WaitOptions: ParsableArguments {
-    private static let pause = TimeAmount.milliseconds(250)
+    private static let pause = Duration.milliseconds(250)
 
     @Flag(help: "Wait until the operation completes.")
     var wait = false
@@ -181,8 +180,7 @@ struct WaitOptions: ParsableArguments {
                 }
                 last = error.text
             }
-            let timer = MultiThreadedEventLoopGroup.singleton.any().scheduleTask(in: Self.pause) {}
-            try? timer.futureResult.wait()
+            ThreadPause.wait(for: Self.pause)
         } while Clocks.boot < end
         throw CtlError(.outcomeUnknown, "started, but not complete after \(waitTimeout) s: \(last)")
     }

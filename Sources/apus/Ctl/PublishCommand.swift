@@ -1,6 +1,6 @@
 import Admin
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 
 /// `apus ctl publish`.
 struct PublishCommand: CtlSubcommand {
@@ -37,9 +37,9 @@ struct PublishCommand: CtlSubcommand {
         let body = try body(payload[...])
         let response =
             if let idempotencyKey {
-                try client.send(.PUT, APIPath("messages", idempotencyKey), body: body)
+                try client.send(.put, APIPath("messages", idempotencyKey), body: body)
             } else {
-                try client.send(.POST, "publish", body: body)
+                try client.send(.post, "publish", body: body)
             }
         let texts = [
             "noMatchingSubscribers": "Published; nobody subscribes to the topic.",
@@ -72,11 +72,11 @@ struct PublishCommand: CtlSubcommand {
     }
 
     private func send(_ batch: [JSONValue], _ client: APIClient) throws(CtlError) {
-        let response = try client.send(.POST, "publish/batch", body: ["messages": .list(batch)])
+        let response = try client.send(.post, "publish/batch", body: ["messages": .list(batch)])
         let errors = try response.items("results").compactMap { $0["error"] }
         guard let first = errors.first else { return }
         throw CtlError(
-            CtlError.Kind(status: UInt(clamping: first["status"]?.integer ?? 0)),
+            CtlError.Kind(status: first["status"]?.integer ?? 0),
             "\(errors.count) of a batch of \(batch.count) messages failed: \(first.cell("detail"))")
     }
 

@@ -27,7 +27,7 @@ struct RangeCommand: ParsableCommand {
                 throw CtlError(.usage, "--key: '\(key)' is not a hexadecimal key such as 8000")
             }
             let response = try client.send(
-                .POST, try target.path() + "/split", body: ["key": key.map { .text($0) } ?? .null])
+                .post, try target.path() + "/split", body: ["key": key.map { .text($0) } ?? .null])
             return CtlReport(
                 json: response,
                 text: "Range \(response.cell("range")) was split at key \(response.cell("key")). "
@@ -57,13 +57,13 @@ struct RangeCommand: ParsableCommand {
             let body: JSONValue = ["store": .text(store), "count": .integer(count)]
             var response = JSONValue.null
             func obstacle() throws(CtlError) -> String? {
-                response = try client.send(.POST, "cluster/presplit", body: body)
+                response = try client.send(.post, "cluster/presplit", body: body)
                 if response["isComplete"]?.flag == true { return nil }
                 return "the store \(store) has \(response.cell("ranges")) of \(count) ranges"
             }
             if waiting.wait {
                 // `poll` would keep retrying a wrong address.
-                try client.send(.GET, "cluster/nodes")
+                try client.send(.get, "cluster/nodes")
                 try waiting.poll(obstacle)
             } else if let progress = try obstacle() {
                 throw CtlError(.outcomeUnknown, progress + "; repeat the command, or use --wait")
@@ -84,7 +84,7 @@ struct RangeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = try target.path() + "/transfer"
-            let response = try client.send(.POST, path, body: ["node": try leader.find(client).id])
+            let response = try client.send(.post, path, body: ["node": try leader.find(client).id])
             return CtlReport(
                 json: response,
                 text: "Node \(response.cell("leader")) leads range \(response.cell("range")).")

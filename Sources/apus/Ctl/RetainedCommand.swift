@@ -1,6 +1,6 @@
 import Admin
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 
 /// `apus ctl retained`: the retained messages of a tenant.
 struct RetainedCommand: ParsableCommand {
@@ -34,7 +34,7 @@ struct RetainedCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let message = try client.send(.GET, tenant.add(to: APIPath("retained", topic)))
+            let message = try client.send(.get, tenant.add(to: APIPath("retained", topic)))
             guard payload else { return CtlReport(json: message, text: message.details()) }
             let binary = message["payloadBase64"]?.text.flatMap { Data(base64Encoded: $0) }
             return CtlReport(
@@ -53,7 +53,7 @@ struct RetainedCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, tenant.add(to: APIPath("retained", topic)))
+            try client.send(.delete, tenant.add(to: APIPath("retained", topic)))
             return .done("deleted", "The retained message of \(topic)")
         }
     }

@@ -33,7 +33,7 @@ struct RulesCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let rules = try client.send(.GET, scope.add(to: APIPath("rules")))
+            let rules = try client.send(.get, scope.add(to: APIPath("rules")))
             return CtlReport(json: rules, content: Array((rules["text"]?.text ?? "").utf8))
         }
     }
@@ -54,7 +54,7 @@ struct RulesCommand: ParsableCommand {
                 throw CtlError(.usage, "\(file) is not UTF-8 text")
             }
             let rules = try client.send(
-                .PUT, scope.add(to: APIPath("rules")),
+                .put, scope.add(to: APIPath("rules")),
                 body: ["text": .text(text), "format": .text(format)], headers: revision.headers)
             let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
             return CtlReport(json: rules, text: "The rules of \(owner) are stored.")
@@ -69,7 +69,7 @@ struct RulesCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, scope.add(to: APIPath("rules")))
+            try client.send(.delete, scope.add(to: APIPath("rules")))
             return .done("deleted", "The rule set")
         }
     }

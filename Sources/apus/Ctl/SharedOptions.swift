@@ -1,6 +1,6 @@
 import Admin
 import ArgumentParser
-import NIOHTTP1
+import Integrations
 
 /// `--tenant` for things that always belong to a tenant.
 struct TenantOption: ParsableArguments {
@@ -23,9 +23,9 @@ struct RevisionOption: ParsableArguments {
     @Option(help: "Make the change only if the record has this revision; 0 means that it is new.")
     var ifRevision: UInt64?
 
-    var headers: HTTPHeaders {
-        guard let ifRevision else { return [:] }
-        return ifRevision == 0 ? ["If-None-Match": "*"] : ["If-Match": "\"\(ifRevision)\""]
+    var headers: HTTPExchange.Headers {
+        guard let ifRevision else { return [] }
+        return ifRevision == 0 ? [("If-None-Match", "*")] : [("If-Match", "\"\(ifRevision)\"")]
     }
 }
 
@@ -50,7 +50,7 @@ struct PageOptions: ParsableArguments {
         var (items, cursor) = ([JSONValue](), cursor)
         repeat {
             let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
-            let page = try client.send(.GET, path.with(["limit": "\(count)", "cursor": cursor]))
+            let page = try client.send(.get, path.with(["limit": "\(count)", "cursor": cursor]))
             items += try page.items("items")
             cursor = page["cursor"]?.text
         } while cursor != nil && (all || items.count < limit)

@@ -44,7 +44,7 @@ struct SubscriptionsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let granted = try client.send(
-                .POST, session.path("subscriptions"),
+                .post, session.path("subscriptions"),
                 body: ["filter": .text(filter), "qos": .integer(qos)])
             return CtlReport(
                 json: granted,
@@ -62,7 +62,7 @@ struct SubscriptionsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, session.path("subscriptions").with(["filter": filter]))
+            try client.send(.delete, session.path("subscriptions").with(["filter": filter]))
             return .done("deleted", "The subscription to \(filter)")
         }
     }

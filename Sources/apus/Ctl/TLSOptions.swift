@@ -1,7 +1,7 @@
 import ArgumentParser
 import Base
-import Foundation
-import NIOSSL
+import FoundationEssentials
+import Integrations
 
 /// The options for an `https` URL.
 struct TLSOptions: ParsableArguments {
@@ -16,58 +16,45 @@ struct TLSOptions: ParsableArguments {
 
     /// Returns nil if the address does not use TLS.
     func load(for address: APIAddress) throws(CtlError) -> ClientTLS? {
-        guard case .host(let host, _, usesTLS: true) = address else {
+        guard case .host(let origin) = address, origin.usesTLS else {
             if caFile == nil, serverName == nil, certFile == nil { return nil }
             throw CtlError(.usage, "--ca-file, --server-name and --cert-file need an https:// URL")
         }
         let environment = ProcessInfo.processInfo.environment
-        var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.minimumTLSVersion = .tlsv12
+        var tls = ClientTLS()
         if let path = caFile ?? environment["APUSCTL_CA_FILE"] {
-            configuration.trustRoots = .certificates(try Self.certificates(path))
+            tls.trust = .certificates(try Self.certificates(path))
         }
         if let path = certFile ?? environment["APUSCTL_CERT_FILE"] {
-            configuration.certificateChain = try Self.certificates(path).map { .certificate($0) }
-            guard let key = try? NIOSSLPrivateKey(file: path, format: .pem) else {
+            let identity = try Self.certificates(path)
+            guard PEMText.hasPrivateKey(identity) else {
                 throw CtlError(.usage, "\(path) has no unencrypted private key in PEM form")
             }
-            configuration.privateKey = .privateKey(key)
+            tls.identity = identity
         }
-        // TLS does not allow an address as server name. It is then verified against the socket's.
-        return ClientTLS(
-            context: try CtlError.reading { try NIOSSLContext(configuration: configuration) },
-            serverName: serverName ?? (IPAddress(host) == nil ? host : nil))
+        if let serverName {
+            tls.serverName = HTTPOrigin(host: serverName, port: origin.port, usesTLS: true)
+            guard tls.serverName != nil else {
+                throw CtlError(.usage, "--server-name must be a host name or an IP address")
+            }
+        }
+        return tls
     }
 
-    private static func certificates(_ path: String) throws(CtlError) -> [NIOSSLCertificate] {
+    private static func certificates(_ path: String) throws(CtlError) -> [UInt8] {
         let bytes = try CtlError.reading { try FileBytes.read(path) }
-        guard let certificates = try? NIOSSLCertificate.fromPEMBytes(bytes) else {
+        guard PEMText.hasCertificates(bytes) else {
             throw CtlError(.usage, "\(path) has no certificate in PEM form")
         }
-        return certificates
+        return bytes
     }
 }
 
 /// The TLS settings of `APIClient`. The node's certificate is always verified.
 struct ClientTLS {
-    let context: NIOSSLContext
-    let serverName: String?
-
-    func handler() throws -> NIOSSLClientHandler {
-        try NIOSSLClientHandler(context: context, serverHostname: serverName)
-    }
-
-    /// Explains an error of the handshake, before which nothing is sent. Nil for any other error.
-    static func handshakeProblem(_ error: any Error) -> String? {
-        if error as? NIOSSLExtraError == .failedToValidateHostname {
-            return "the node's certificate is for another name; see --server-name"
-        }
-        guard case NIOSSLError.handshakeFailed(let cause) = error else { return nil }
-        let text = "\(cause)"
-        if text.contains("CERTIFICATE_VERIFY_FAILED") {
-            return "the node's certificate is expired or not trusted; see --ca-file"
-        }
-        return text.contains("WRONG_VERSION_NUMBER")
-            ? "the listener does not use TLS; use http://" : "the TLS handshake failed: " + text
-    }
+    var trust = HTTPTransport.Trust.system
+    /// A client certificate and its key, in PEM form.
+    var identity: [UInt8]?
+    /// The node as its certificate names it, if that differs from the address.
+    var serverName: HTTPOrigin?
 }

@@ -36,7 +36,7 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let tenant = try client.send(.GET, APIPath("tenants", name))
+            let tenant = try client.send(.get, APIPath("tenants", name))
             let settings = tenant[effective ? "effectiveSettings" : "settings"]?.details() ?? ""
             return CtlReport(
                 json: tenant,
@@ -64,7 +64,7 @@ struct TenantsCommand: ParsableCommand {
                 "reset": .list(reset.map(JSONValue.text)),
             ]
             let tenant = try client.send(
-                .PATCH, APIPath("tenants", name), body: body, headers: revision.headers)
+                .patch, APIPath("tenants", name), body: body, headers: revision.headers)
             return CtlReport(json: tenant, text: "Tenant \(tenant.cell("name")) is stored.")
         }
     }
@@ -78,7 +78,7 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, APIPath("tenants", name).with(["purge": purge ? "true" : nil]))
+            try client.send(.delete, APIPath("tenants", name).with(["purge": purge ? "true" : nil]))
             return .done("deleted", "Tenant \(name)")
         }
     }
@@ -105,7 +105,7 @@ struct TenantsCommand: ParsableCommand {
                 }
                 do throws(CtlError) {
                     try client.send(
-                        .PUT, APIPath("tenants", tenant.name), body: ["settings": .object(settings)]
+                        .put, APIPath("tenants", tenant.name), body: ["settings": .object(settings)]
                     )
                 } catch {
                     throw error.after(importing: done, of: tenants.count, "tenants")

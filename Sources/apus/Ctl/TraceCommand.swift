@@ -1,8 +1,7 @@
 import Admin
 import ArgumentParser
-import Foundation
-import NIOCore
-import NIOPosix
+import EventLoops
+import FoundationEssentials
 
 /// `apus ctl trace`: starts a trace and prints its records until it ends. If the command is
 /// interrupted, the nodes remove the trace because it is no longer read.
@@ -15,7 +14,7 @@ struct TraceCommand: CtlSubcommand {
             or with Ctrl-C. With --json, each line is one record.
             """)
 
-    private static let pollInterval = TimeAmount.milliseconds(250)
+    private static let pollInterval = Duration.milliseconds(250)
     private static let timeFormat = Date.ISO8601FormatStyle(includingFractionalSeconds: true)
 
     @Option(help: "Only this client ID.") var client: String?
@@ -45,13 +44,13 @@ struct TraceCommand: CtlSubcommand {
             throw CtlError(.usage, "give at least one of --client, --topic and --address")
         }
         let started = try api.send(
-            .POST, tenant.add(to: APIPath("traces")),
+            .post, tenant.add(to: APIPath("traces")),
             body: .fields([
                 "client": client.json, "topic": topic.json, "address": address.json,
                 "seconds": duration?.json, "rate": .integer(rate), "payloads": .flag(payloads),
             ]))
         let path = tenant.add(to: APIPath("traces", started.cell("id")))
-        defer { _ = try? api.send(.DELETE, path) }
+        defer { _ = try? api.send(.delete, path) }
         Terminal.printError("Tracing for \(started.cell("seconds")) s. Press Ctrl-C to stop.")
         let count = try stream(api, path)
         return CtlReport(json: .null, text: "The trace has ended after \(count) records.")
@@ -61,9 +60,8 @@ struct TraceCommand: CtlSubcommand {
     private func stream(_ api: APIClient, _ path: APIPath) throws(CtlError) -> Int {
         var (count, missing) = (0, "-")
         while true {
-            let loop = MultiThreadedEventLoopGroup.singleton.any()
-            try? loop.scheduleTask(in: Self.pollInterval) {}.futureResult.wait()
-            let batch = try api.send(.GET, path)
+            ThreadPause.wait(for: Self.pollInterval)
+            let batch = try api.send(.get, path)
             let records = try batch.items("records")
             var lines: [UInt8] = []
             for record in records {
@@ -71,9 +69,7 @@ struct TraceCommand: CtlSubcommand {
                 lines.append(0x0A)
             }
             // A reader such as `head` may close the pipe once it has seen enough.
-            guard (try? FileHandle.standardOutput.write(contentsOf: lines)) != nil else {
-                return count
-            }
+            guard (try? Terminal.write(lines)) != nil else { return count }
             count += records.count
             if batch.cell("skipped") != "0" {
                 Terminal.printError(

@@ -45,7 +45,7 @@ struct UsersCommand: ParsableCommand {
             let body = JSONValue.fields([
                 "password": .text(password), "algorithm": algorithm.json,
             ])
-            let stored = try client.send(.PUT, user.path, body: body, headers: revision.headers)
+            let stored = try client.send(.put, user.path, body: body, headers: revision.headers)
             return CtlReport(
                 json: stored,
                 text: "User \(stored.cell("name")) of tenant \(stored.cell("tenant")) is stored.")
@@ -61,7 +61,7 @@ struct UsersCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.DELETE, user.path)
+            try client.send(.delete, user.path)
             return .done("deleted", "User \(user.name)")
         }
     }

@@ -21,7 +21,7 @@ struct WhyCommand: CtlSubcommand {
             "client": client, "topic": topic, "qos": "\(qos)", "size": "\(size)",
             "publisher": publisher,
         ])
-        let response = try api.send(.GET, tenant.add(to: path))
+        let response = try api.send(.get, tenant.add(to: path))
         var lines = [response.cell("summary")]
         lines += try response.items("findings").map { "  " + $0.cell("text") }
         let drops = try response.items("drops")

@@ -1,7 +1,7 @@
 import Admin
 import ArgumentParser
 import Base
-import Foundation
+import Glibc
 
 extension ClusterCommand {
     /// `apus ctl cluster verify`.
@@ -43,7 +43,7 @@ extension ClusterCommand {
             }
             var ids = range.map { [$0] } ?? []
             if ids.isEmpty {
-                ids = try client.send(.GET, "cluster/ranges").items("ranges").map { $0.cell("id") }
+                ids = try client.send(.get, "cluster/ranges").items("ranges").map { $0.cell("id") }
             }
             let showsProgress = isatty(STDERR_FILENO) != 0
             var results: [JSONValue] = []
@@ -83,13 +83,13 @@ extension ClusterCommand {
         /// Starts a verification and waits for it. Returns nil if a leader change ended it.
         private func runOnce(_ id: String, _ client: APIClient) throws(CtlError) -> JSONValue? {
             let path = "cluster/ranges/\(id)/verification"
-            var status = try client.send(.POST, path)
+            var status = try client.send(.post, path)
             let startedAt = status["startedAt"]?.integer ?? 0
             var pause = Duration.milliseconds(10)
             while status["state"] == "running" {
                 BlockingPool.pause(pause)
                 pause = min(pause * 2, Self.pauseMax)
-                status = try client.send(.GET, path)
+                status = try client.send(.get, path)
             }
             return (status["startedAt"]?.integer ?? -1) >= startedAt ? status : nil
         }

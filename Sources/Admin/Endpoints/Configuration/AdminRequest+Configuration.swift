@@ -1,6 +1,6 @@
 import Base
 import Broker
-import Foundation
+import FoundationEssentials
 import HTTPTypes
 import Policy
 

@@ -1,5 +1,4 @@
 import Base
-import Foundation
 import HTTPTypes
 import Policy
 
@@ -68,7 +67,7 @@ enum KeyEndpoint {
         let tenant = try request.tenantOrCluster(inBody: body.tenant)
         try request.caller.requireAccess(ofKeyWith: body.role, tenant: tenant)
         let secret =
-            "apus_" + SecureRandom.bytes(secretBytes).map { String(format: "%02x", $0) }.joined()
+            "apus_" + RangeNotation.text(of: SecureRandom.bytes(secretBytes))
         var digest = StoredAPIKey.digest(of: secret)
         if let text = body.sha256 {
             // A tenant that could choose a digest could take over the callers of another key.

@@ -1,6 +1,6 @@
 import Base
 import Broker
-import Foundation
+import FoundationEssentials
 import Policy
 
 /// Endpoints that start, read and stop a trace. The workers hold all its state, so each request may
