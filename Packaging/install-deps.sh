@@ -42,7 +42,8 @@ else
     [ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
     need_header argon2.h libargon2-dev
     need_header jemalloc/jemalloc.h libjemalloc-dev
-    need_header zlib.h zlib1g-dev
+    need_header curl/curl.h libcurl4-openssl-dev
+    need_header yaml.h libyaml-dev
     need_command strip binutils
     need_command mosquitto_pub mosquitto-clients
     need_command python3 python3
@@ -121,7 +122,7 @@ header_version() { # header, macro of the major version, macro of the minor vers
     local folder
     for folder in /usr/local/include /usr/include /usr/include/"$(uname -m)"-linux-gnu; do
         [ -e "$folder/$1" ] || continue
-        sed -nE "s/^# *define +($2|$3) +([0-9]+).*/\2/p" "$folder/$1" | paste -s -d .
+        sed -nE "s/^# *define\s+($2|$3)\s+([0-9]+).*/\2/p" "$folder/$1" | paste -s -d .
         return
     done
 }
@@ -139,7 +140,19 @@ check_versions() {
     # These macros first appeared in OpenSSL 3.
     ! have_header openssl/opensslv.h || need_version OpenSSL "${openssl:-1.x}" 3.0
     need_version RocksDB "$(header_version rocksdb/version.h ROCKSDB_MAJOR ROCKSDB_MINOR)" 7.8
+    need_version libcurl "$(header_version curl/curlver.h LIBCURL_VERSION_MAJOR LIBCURL_VERSION_MINOR)" 7.87
+    need_version glibc "$(header_version features.h __GLIBC__ __GLIBC_MINOR__)" 2.36
     check_liburing_version
+    check_libcurl_backend
+}
+
+check_libcurl_backend() {
+    local backends
+    backends=$(curl-config --ssl-backends 2>/dev/null) || return 0
+    [[ $backends != *OpenSSL* ]] || return 0
+    echo "Apus needs a libcurl that is built with OpenSSL, and this one uses '$backends';" \
+        "on Debian and Ubuntu, install libcurl4-openssl-dev" >&2
+    exit 1
 }
 
 check_liburing_version() {

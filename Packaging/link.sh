@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Links `apus` and `apus-perf` again from the objects of `make build`, with a static Swift runtime.
-# `swift build --static-swift-stdlib` would compile everything a second time.
+# `swift build --static-swift-stdlib` would compile everything a second time. The programs keep
+# their symbols, for backtraces and core dumps; stage.sh strips copies of them.
 #
 #   Packaging/link.sh RELEASE_DIRECTORY OUTPUT_DIRECTORY
 #
@@ -24,8 +25,10 @@ echo "const char apus_build_commit[] = \"$commit\";" | clang -x c -fPIC -c -o "$
 
 # The objects were compiled for the shared runtime, so they do not name the private dependencies of
 # its static libraries.
-runtime=(-lCoreFoundation -l_FoundationICU -l_FoundationCShims -l_FoundationCollections
-    -lswiftSynchronization -lswift_RegexParser)
+runtime=(-l_FoundationCShims -l_FoundationCollections -lswiftSynchronization -lswift_RegexParser)
+# The toolchain exports every symbol by default, which keeps unused code. Packed relocations need
+# glibc 2.36.
+smaller=(-Xlinker --no-export-dynamic -Xlinker --icf=safe -Xlinker -z -Xlinker pack-relative-relocs)
 
 link() { # product, further arguments
     local product=$1 module=${1//-/_}
@@ -36,10 +39,11 @@ link() { # product, further arguments
         -Xlinker --defsym -Xlinker "main=${module}_main" -Xlinker --gc-sections \
         -Xlinker --build-id=sha1 -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now \
         -Xlinker --disable-new-dtags -Xlinker "-rpath=\$ORIGIN/../lib/apus" \
-        "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2
+        "${smaller[@]}" "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2
 }
 
+# `apus` uses only FoundationEssentials, so this link fails if any of its code needs ICU.
 link apus "$output/commit.o" -Xlinker --export-dynamic-symbol=apus_build_commit \
-    -ljemalloc -lrocksdb -lz
-link apus-perf
+    -ljemalloc -lrocksdb -lcurl -lyaml
+link apus-perf -lCoreFoundation -l_FoundationICU
 rm "$output/commit.o"

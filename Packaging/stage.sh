@@ -11,6 +11,8 @@ programs=${1:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 target=${2:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 repository=$(dirname "$0")/..
 checkouts=${CHECKOUTS:-$repository/.build/checkouts}
+# Raise this only with the reason in the commit. Full Foundation alone would add about 40 MB.
+apus_bytes_max=45000000
 
 # The tree appears under its name only when it is complete.
 stage=$target.new
@@ -23,6 +25,12 @@ for name in apus apus-perf; do
     strip --remove-section=.comment -o "$stage/bin/$name" "$programs/$name"
     chmod 755 "$stage/bin/$name"
 done
+apus_bytes=$(stat --format=%s "$stage/bin/apus")
+if [ "$apus_bytes" -gt "$apus_bytes_max" ]; then
+    echo "the stripped apus has $apus_bytes bytes, above the ceiling of $apus_bytes_max in $0;" \
+        "look for a new dependency, or for an import of Foundation" >&2
+    exit 1
+fi
 version=$("$stage/bin/apus" --version)
 for name in apus apus-perf; do
     program=$stage/bin/$name
@@ -41,8 +49,8 @@ install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 
 {
-    echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception), which"
-    echo "includes ICU (Unicode License), and code from the following Swift packages."
+    echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception) and"
+    echo "code from the following Swift packages. apus-perf also links ICU (Unicode License)."
     for notice in "$checkouts"/*/{LICENSE,NOTICE}*; do
         [ -f "$notice" ] || continue
         printf '\n===== %s =====\n\n' "${notice#"$checkouts"/}"

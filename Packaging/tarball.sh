@@ -8,7 +8,7 @@ stage=${1:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
 output=${2:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
 
 # These come from the user's system, so that they get its security updates.
-system_libraries='^(lib(c|m|dl|rt|util|pthread|gcc_s|stdc\+\+|z|ssl|crypto)\.so|/)'
+system_libraries='^(lib(c|m|dl|rt|util|pthread|gcc_s|stdc\+\+|z|ssl|crypto|curl)\.so|ld-)'
 
 version=$("$stage/bin/apus" --version)
 name=apus-${version%% *}-linux-$(uname -m)
@@ -18,8 +18,20 @@ tree=$work/$name
 cp -R "$stage" "$tree"
 install -m 755 "$(dirname "$0")/install.sh" "$tree"
 
-ldd "$stage"/bin/* | awk '$2 == "=>" { print $1, $3 }' | sort -u | while read -r soname path; do
-    [[ ! $soname =~ $system_libraries ]] || continue
+# Prints the name and path of each library to pack. What only a system library needs is left out.
+packed_libraries() { # program or library
+    local soname path
+    for soname in $(objdump -p "$1" | awk '$1 == "NEEDED" { print $2 }'); do
+        [[ ! $soname =~ $system_libraries ]] || continue
+        path=$(ldd "$1" | awk -v soname="$soname" '$1 == soname { print $3 }')
+        echo "$soname $path"
+        packed_libraries "$path"
+    done
+}
+
+for program in "$stage"/bin/*; do
+    packed_libraries "$program"
+done | sort -u | while read -r soname path; do
     install -D -m 644 "$path" "$tree/lib/apus/$soname"
     if owner=$(dpkg -S "*/$(basename "$(realpath "$path")")" 2>/dev/null) &&
         [ -f "/usr/share/doc/${owner%%:*}/copyright" ]; then
@@ -31,8 +43,8 @@ ldd "$stage"/bin/* | awk '$2 == "=>" { print $1, $3 }' | sort -u | while read -r
 done
 
 newest() { # prefix of symbol versions
-    objdump -p "$tree"/bin/* "$tree"/lib/apus/* | grep -oE "$1_[0-9.]+" | sort -V | tail -n 1 |
-        cut -d _ -f 2
+    objdump -p "$tree"/bin/* "$tree"/lib/apus/* | sed 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/' |
+        grep -oE "$1_[0-9.]+" | sort -V | tail -n 1 | cut -d _ -f 2
 }
 cat >"$tree/README" <<END
 Apus $version
@@ -42,7 +54,8 @@ Install it in /usr/local:     sudo ./install.sh      (PREFIX=DIR chooses another
 Remove it again:              sudo ./install.sh --uninstall
 
 The system must provide glibc $(newest GLIBC) or newer, libstdc++ with GLIBCXX_$(newest GLIBCXX),
-OpenSSL 3 and zlib. On Debian and Ubuntu: apt install libssl3 libstdc++6 zlib1g
+OpenSSL 3, zlib, and libcurl 7.87 or newer, built with OpenSSL. On Debian and Ubuntu:
+    apt install libcurl4 libssl3 libstdc++6 zlib1g
 The other libraries are in lib/apus, which must stay beside bin.
 
 The manual starts at share/doc/apus/README.md.

@@ -16,7 +16,8 @@ RUN make stage
 FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
-        ca-certificates libargon2-1 libjemalloc2 librocksdb7.8 libssl3 liburing2 \
+        ca-certificates libargon2-1 libcurl4 libjemalloc2 librocksdb7.8 libssl3 liburing2 \
+        libyaml-0-2 \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 apus \
     && useradd --uid 10001 --gid apus --home-dir /var/lib/apus --shell /usr/sbin/nologin apus \

@@ -12,7 +12,7 @@ class TarballTest(unittest.TestCase):
         root, network = Root(os.environ.get("TARBALL_SUITE")), Network()
         tarball = max(DIST.glob("apus-*.tar.gz"), key=lambda path: path.stat().st_mtime)
         run("tar", "-xf", tarball, "-C", root.path / "tmp")
-        root.shell("apt-get update; apt-get install -y --no-install-recommends libssl3 libstdc++6 zlib1g")
+        root.shell("apt-get update; apt-get install -y --no-install-recommends libcurl4 libssl3 libstdc++6 zlib1g")
         root.shell("/tmp/apus-*/install.sh; rm -r /tmp/apus-*; apus-perf --help")
         self.assertRegex(root.shell("apus --version").stdout, r"^\d+\.\d+\.\d+\S* \(commit [0-9a-f]{12}(-dirty)?\)\n$")
         host, address = network.add_host()
@@ -25,6 +25,23 @@ class TarballTest(unittest.TestCase):
         network.subscribe(address, "meter")
         network.publish(address, "meter", "hello")
         network.expect(address, "meter", "hello")
+
+    def test_tarball_leaves_libcurl_and_its_dependencies_to_the_system(self):
+        tarball = max(DIST.glob("apus-*.tar.gz"), key=lambda path: path.stat().st_mtime)
+        names = run("tar", "-tf", tarball).stdout
+        self.assertIn("/lib/apus/libyaml-0.so", names)
+        self.assertNotRegex(names, r"/lib/apus/lib(curl|ssl|crypto|gnutls|nghttp2|krb5|ssh)")
+
+    def test_stage_refuses_a_program_above_the_size_ceiling(self):
+        programs, target = new_directory(), new_directory() / "stage"
+        with open(programs / "padding", "wb") as padding:
+            padding.truncate(45_000_000)
+        run("objcopy", "--add-section", f".padding={programs / 'padding'}", "/bin/true", programs / "apus")
+        run("cp", "/bin/true", programs / "apus-perf")
+        done = run(REPOSITORY / "Packaging/stage.sh", programs, target, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("above the ceiling of 45000000", done.stderr)
+        self.assertFalse(target.exists())
 
     def test_uninstall_removes_exactly_what_install_added(self):
         target = new_directory() / "with space"
