@@ -4,9 +4,9 @@ import PackageDescription
 
 // These environment variables apply only if the build is started in this directory, so they never
 // change what a dependent package gets:
-// - APUS_CORE=1 omits every Swift package dependency, and the targets that need one or serve them
-//   (Admin, Integrations, apus). Only `make core`, the sanitizers and the mutants set it, each with
-//   a build folder of its own. The other make targets build with `--product` in `.build`.
+// - APUS_CORE=1 omits every Swift package dependency, and the targets from Admin upwards. Only
+//   `make core`, the sanitizers and the mutants set it. The other make targets build with
+//   `--product` in the one folder `.build`.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
 //   the fuzz slices, which depend on everything. Used by Tests/Mutants.
