@@ -40,9 +40,17 @@ apus ($version) unstable; urgency=medium
 END
 gzip -9n "$share/doc/apus/changelog" "$share"/man/man1/*
 
-# dpkg-shlibdeps works only in a source package.
-printf 'Source: apus\n\nPackage: apus\nArchitecture: any\n' >"$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/apus/usr/bin/*)
+# dpkg-shlibdeps works only in a source package. It derives versions from symbols, which show neither
+# the options of libcurl that Apus sets nor the packed relocations that need glibc 2.36.
+cat >"$work/debian/control" <<END
+Source: apus
+Build-Depends: libcurl4-openssl-dev (>= 7.87.0)
+
+Package: apus
+Architecture: any
+END
+libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/apus/usr/bin/* |
+    sed -E 's/libc6 \(>= 2\.3[0-5]\)/libc6 (>= 2.36)/')
 cat >"$root/DEBIAN/control" <<END
 Package: apus
 Version: $version
