@@ -9,6 +9,7 @@ package struct HTTPExchange: Sendable {
         case delete = "DELETE"
     }
 
+    /// The headers of a request, in order.
     package typealias Headers = [(name: String, value: String)]
 
     /// A complete response with any status, including redirects.

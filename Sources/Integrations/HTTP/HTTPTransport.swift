@@ -15,6 +15,7 @@ import NIOCore
 /// At most `connectionsMax` exchanges are in progress. The others wait, earliest deadline first,
 /// and the caller bounds their number.
 package final class HTTPTransport: Sendable {
+    /// How an exchange has ended.
     package typealias Outcome = Result<HTTPExchange.Response, HTTPFailure>
 
     /// Which certificates a server may present.

@@ -32,6 +32,7 @@ package final class OutboundHTTP: Sendable {
         }
     }
 
+    /// A complete response with any status, including redirects.
     package typealias Response = HTTPExchange.Response
 
     /// Why a request has no response. The text contains no part of the URL but host and port.
