@@ -2,7 +2,8 @@ import Checker
 
 /// Minimal histories that violate an invariant, each with the lines that prove the violation.
 enum BrokenCases {
-    static let all = causes + stored + orders + retained + connections + wills + others
+    static let all =
+        causes + stored + orders + retained + connections + wills + others + SoakCases.broken
 
     /// Client `a` on connection 1 and client `b` on connection 2, which subscribes to `t`.
     private static let pair = """

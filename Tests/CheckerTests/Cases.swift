@@ -31,7 +31,9 @@ struct Case: Sendable, CustomStringConvertible {
 
 /// Histories that look wrong but are allowed.
 enum AllowedCases {
-    static let all = [
+    static let all = basic + SoakCases.allowed
+
+    private static let basic = [
         Case(
             name: "I0: a message in flight arrives after UNSUBACK",
             history: """

@@ -7,21 +7,23 @@ struct FormatTests {
     static let all = """
         apus-history 1
         1 7 connect tenant=x client=a%20b%3D%25 clean=0 expiry=never keepalive=5 will=w1 \
-        will-topic=t/é will-qos=2 will-retain=1 will-empty=1 will-expiry=3 will-delay=9
+        will-topic=t/é will-qos=2 will-retain=1 will-empty=1 will-expiry=3 will-payload=p \
+        will-properties=q will-delay=9
         2 7 connected resumed=1
-        3 7 subscribe s1 filter=a/# qos=1 no-local=1 retained=0 as-published=1
+        3 7 subscribe s1 filter=a/# qos=1 no-local=1 retained=0 as-published=1 identifier=4
         4 7 ok s1 qos=0
         5 7 unsubscribe u1 filter=a/#
         5 7 fail u1
-        6 7 publish m1 topic=t qos=1 retain=1 empty=1 expiry=60
+        6 7 publish m1 topic=t qos=1 retain=1 empty=1 expiry=60 payload=p properties=q
         7 7 unknown m1
-        8 7 deliver m1 topic=t qos=2 retain=1 dup=1
+        8 7 deliver m1 topic=t qos=2 retain=1 dup=1 payload=p properties=q identifiers=4,5
         8 7 ack m1
         9 0 revoke r1 tenant=x client=a filter=#
         10 0 grant r2 tenant=x client=a filter=#
         11 0 drop m1 tenant=x client=a reason=overflow
-        12 0 bounds expiry=1 revoke=2 will=3 limbo=4 fence=5
+        12 0 bounds expiry=1 revoke=2 will=3 limbo=4 fence=5 faultless=1
         13 7 disconnect d1 will=1
+        14 7 abort
         14 7 closed
         15 8 connect client=b
         16 8 refused
@@ -32,7 +34,7 @@ struct FormatTests {
     @Test("a parsed history is written back unchanged")
     func roundTrip() throws {
         let events = try HistoryReader.events(Self.all)
-        #expect(events.count == 19)
+        #expect(events.count == 20)
         #expect(HistoryWriter.text(events) == Self.all)
         guard case .connect(let connect) = events[0].action else {
             Issue.record("no connect")
@@ -74,6 +76,7 @@ struct FormatTests {
             ("1 1 publish m1 topic=t qos=3", "qos is not valid: 3"),
             ("1 1 publish m1 topic=t qos=x", "qos is not valid: x"),
             ("1 1 publish m1  topic=t", "two spaces, or one at an end"),
+            ("1 1 deliver m1 topic=t identifiers=1,", "identifiers is not valid: 1,"),
             ("1 1 sing", "unknown verb sing"),
             ("1 1", "no verb"),
             ("", "two spaces, or one at an end"),
@@ -118,6 +121,7 @@ struct FormatTests {
         for event in events { formatter.follow(event) }
         #expect(
             formatter.tell(events[8])
-                == "    0.000008 s  x/a b=% #7        gets m1 from t, QoS 2, retained, DUP")
+                == "    0.000008 s  x/a b=% #7        gets m1 from t, QoS 2, retained, DUP, "
+                + "identifiers [4, 5]")
     }
 }

@@ -16,7 +16,9 @@ struct RandomTests {
             let proofLines = violation.events.map { formatter.tell(run.events[$0]) }
             Issue.record("\(violation.summary)\n\(proofLines.joined(separator: "\n"))")
         }
-        for invariant in Invariant.allCases where invariant != .revoked {
+        // The model has no permissions, content or identifiers, and it runs with faults.
+        let unmodelled: [Invariant] = [.revoked, .unchanged, .identifiers, .faultless]
+        for invariant in Invariant.allCases where !unmodelled.contains(invariant) {
             #expect(report.checked[invariant.rawValue] > 0, "\(invariant.name) was not exercised")
         }
     }

@@ -30,6 +30,8 @@ package enum Action: Equatable, Sendable {
     /// The client has seen the connection close. The close is abnormal unless a `disconnect`
     /// precedes it.
     case closed
+    /// The client ends the connection itself, instead of waiting for the broker to close it.
+    case abort
     /// The client sends DISCONNECT. The matching `ok` means that the broker has read it.
     case disconnect(id: String, keepsWill: Bool)
     case subscribe(Subscribe)
@@ -91,6 +93,8 @@ package struct Subscribe: Equatable, Sendable {
     package var wantsRetained = true
     /// Retain as published: live messages keep their retain flag.
     package var keepsFlag = false
+    /// The subscription identifier, or 0 for none.
+    package var identifier: UInt64 = 0
 
     package init(id: String, filter: String, qos: UInt8 = 0) {
         self.id = id
@@ -110,12 +114,23 @@ package struct Publish: Equatable, Sendable {
     package var isEmpty = false
     /// The message expiry interval, in seconds. 0 means no expiry.
     package var expiry: UInt64 = 0
+    package var content = Content()
 
     package init(id: String, topic: String, qos: UInt8 = 0) {
         self.id = id
         self.topic = topic
         self.qos = qos
     }
+}
+
+/// Digests of the parts of a message that the broker must forward unchanged. The recorder chooses
+/// the digest function. An empty digest was not recorded, and is not compared.
+package struct Content: Equatable, Sendable {
+    package var payload = ""
+    /// The digest of the MQTT 5 properties that travel from the publisher to the subscriber.
+    package var properties = ""
+
+    package init() {}
 }
 
 /// A PUBLISH as a client received it.
@@ -125,6 +140,9 @@ package struct Delivery: Equatable, Sendable {
     package var qos: UInt8 = 0
     package var isRetained = false
     package var isDuplicate = false
+    package var content = Content()
+    /// The subscription identifiers in the packet.
+    package var identifiers: [UInt64] = []
 
     package init(id: String, topic: String, qos: UInt8 = 0) {
         self.id = id
@@ -165,7 +183,7 @@ package struct Drop: Equatable, Sendable {
     }
 }
 
-/// The broker's time tolerances, in seconds. They apply from this event on.
+/// The broker's tolerances, with times in seconds. They apply from this event on.
 package struct Bounds: Equatable, Sendable {
     /// How late a session or a message may expire.
     package var expiry: UInt64 = 5
@@ -180,6 +198,9 @@ package struct Bounds: Equatable, Sendable {
     /// nonzero value also means that leaders may change, so messages that were leased to group
     /// members may be leased again.
     package var fence: UInt64 = 0
+    /// Whether the broker runs without faults, overload and limits. It then has no reason to refuse
+    /// an operation, close a connection, or lose or repeat a message.
+    package var isFaultless = false
 
     package init() {}
 }

@@ -82,6 +82,15 @@ struct FieldTable {
         try value(key, Self.number) ?? usual
     }
 
+    /// Parses a list of numbers that commas separate.
+    mutating func numbers(_ key: String) throws(HistoryError) -> [UInt64] {
+        try value(key) { bytes -> [UInt64]? in
+            let parts = bytes.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false)
+            let numbers = parts.compactMap(Self.number)
+            return numbers.count == parts.count ? numbers : nil
+        } ?? []
+    }
+
     mutating func qos(_ key: String) throws(HistoryError) -> UInt8 {
         let qos = try number(key)
         guard qos <= 2 else { throw HistoryError("\(key) is not valid: \(qos)") }

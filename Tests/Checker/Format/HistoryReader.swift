@@ -96,6 +96,7 @@ package struct HistoryReader {
         case "connect": return .connect(try connect())
         case "connected": return .connected(isResumed: try fields.flag("resumed"))
         case "refused": return .refused
+        case "abort": return .abort
         case "closed": return .closed
         case "disconnect":
             return .disconnect(id: try fields.id(), keepsWill: try fields.flag("will"))
@@ -129,6 +130,7 @@ package struct HistoryReader {
         subscribe.isNoLocal = try fields.flag("no-local")
         subscribe.wantsRetained = try fields.flag("retained", usual: true)
         subscribe.keepsFlag = try fields.flag("as-published")
+        subscribe.identifier = try fields.number("identifier")
         return subscribe
     }
 
@@ -141,7 +143,15 @@ package struct HistoryReader {
         publish.isRetained = try fields.flag(prefix + "retain")
         publish.isEmpty = try fields.flag(prefix + "empty")
         publish.expiry = try fields.number(prefix + "expiry")
+        publish.content = try content(prefix: prefix)
         return publish
+    }
+
+    private mutating func content(prefix: String) throws(HistoryError) -> Content {
+        var content = Content()
+        content.payload = try fields.text(prefix + "payload")
+        content.properties = try fields.text(prefix + "properties")
+        return content
     }
 
     private mutating func delivery() throws(HistoryError) -> Delivery {
@@ -149,6 +159,8 @@ package struct HistoryReader {
             id: try fields.id(), topic: try fields.needed("topic"), qos: try fields.qos("qos"))
         delivery.isRetained = try fields.flag("retain")
         delivery.isDuplicate = try fields.flag("dup")
+        delivery.content = try content(prefix: "")
+        delivery.identifiers = try fields.numbers("identifiers")
         return delivery
     }
 
@@ -171,6 +183,7 @@ package struct HistoryReader {
         bounds.will = try fields.number("will", usual: bounds.will)
         bounds.limbo = try fields.number("limbo", usual: bounds.limbo)
         bounds.fence = try fields.number("fence", usual: bounds.fence)
+        bounds.isFaultless = try fields.flag("faultless")
         return bounds
     }
 }

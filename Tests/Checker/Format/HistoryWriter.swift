@@ -40,6 +40,7 @@ package enum HistoryWriter {
             line.verb("connected")
             line.add("resumed", isResumed)
         case .refused: line.verb("refused")
+        case .abort: line.verb("abort")
         case .closed: line.verb("closed")
         case .disconnect(let id, let keepsWill):
             line.verb("disconnect", id)
@@ -90,6 +91,7 @@ package enum HistoryWriter {
         line.add("no-local", subscribe.isNoLocal)
         line.add("retained", subscribe.wantsRetained, unless: true)
         line.add("as-published", subscribe.keepsFlag)
+        line.add("identifier", subscribe.identifier)
     }
 
     private static func write(_ publish: Publish, prefix: String, to line: inout Line) {
@@ -98,6 +100,12 @@ package enum HistoryWriter {
         line.add(prefix + "retain", publish.isRetained)
         line.add(prefix + "empty", publish.isEmpty)
         line.add(prefix + "expiry", publish.expiry)
+        write(publish.content, prefix: prefix, to: &line)
+    }
+
+    private static func write(_ content: Content, prefix: String, to line: inout Line) {
+        line.add(prefix + "payload", content.payload)
+        line.add(prefix + "properties", content.properties)
     }
 
     private static func write(_ delivery: Delivery, to line: inout Line) {
@@ -106,6 +114,8 @@ package enum HistoryWriter {
         line.add("qos", UInt64(delivery.qos))
         line.add("retain", delivery.isRetained)
         line.add("dup", delivery.isDuplicate)
+        write(delivery.content, prefix: "", to: &line)
+        line.add("identifiers", delivery.identifiers.map { "\($0)" }.joined(separator: ","))
     }
 
     private static func write(_ verb: String, _ permission: Permission, to line: inout Line) {
@@ -122,6 +132,7 @@ package enum HistoryWriter {
         line.add("will", bounds.will, unless: Bounds().will)
         line.add("limbo", bounds.limbo, unless: Bounds().limbo)
         line.add("fence", bounds.fence, unless: Bounds().fence)
+        line.add("faultless", bounds.isFaultless)
     }
 
     /// Percent-encodes spaces, control characters, `%` and `=`.

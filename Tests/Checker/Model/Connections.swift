@@ -22,6 +22,7 @@ extension HistoryChecker {
         guard connections[connection].attached == never else {
             throw HistoryError("refused after CONNACK")
         }
+        checkEnd(of: connection)
         connections[connection].ended = event
         connections[connection].endedAt = time
         clients[connections[connection].client].unanswered.removeAll { $0 == connection }
@@ -30,6 +31,7 @@ extension HistoryChecker {
     /// Records that a connection has closed. The outcome of a CONNECT without a CONNACK remains
     /// unknown.
     mutating func end(_ connection: Int) {
+        checkEnd(of: connection)
         connections[connection].ended = event
         connections[connection].endedAt = time
         clients[connections[connection].client].open.removeAll { $0 == connection }

@@ -18,6 +18,12 @@ extension HistoryChecker {
         var begun = never
         /// Whether a subscription keeps the retain flag of live messages.
         var keepsFlag = false
+        /// Whether a subscription may clear it.
+        var clearsFlag = false
+        /// Whether a subscription that asked for retained messages may have replayed the message.
+        var mayBeReplay = false
+        /// The delivery's subscription identifiers that belong to one of the subscriptions.
+        var knownIdentifiers: [UInt64] = []
         /// The number of SUBSCRIBE packets that may each have replayed the message.
         var replays = 0
         /// The event since which one of the subscriptions guarantees the session every QoS 1 and 2
@@ -48,6 +54,8 @@ extension HistoryChecker {
             _ subscription: Subscription, _ message: Message, _ delivery: Delivery
         ) {
             keepsFlag = keepsFlag || subscription.keepsFlag
+            clearsFlag = clearsFlag || !subscription.alwaysKeepsFlag
+            knownIdentifiers += delivery.identifiers.filter(subscription.identifiers.contains)
             let lowest = min(subscription.lowestQoS, message.qos)
             let highest = min(subscription.highestQoS, message.qos)
             fitsQoS = fitsQoS || lowest <= delivery.qos && delivery.qos <= highest
@@ -78,12 +86,18 @@ extension HistoryChecker {
         let match = match(message, delivery, at: session)
         checkCause(message, delivery, match, at: session)
         checkPermission(message, delivery, at: session)
+        checkContent(message, delivery, at: session)
+        checkIdentifiers(message, delivery, match, at: session)
+        checkRetainFlag(message, delivery, match, at: session)
         if delivery.isRetained { recordRead(id, match, at: session) }
         let isReplay = delivery.isRetained && !match.keepsFlag
         if match.plain == 0 && match.shared == 1 && !isReplay {
             recordGroup(id, match.sharedFilter, delivery.qos, on: number)
         }
         note(id, delivery, match, on: number)
+        let pair = Pair(session: session, message: id)
+        receipts[pair]?.identifiers += delivery.identifiers
+        if delivery.isRetained && match.mayBeReplay { receipts[pair]?.mayBeReplay = true }
     }
 
     mutating func acknowledge(_ id: String, on number: Int) throws(HistoryError) {
@@ -130,6 +144,9 @@ extension HistoryChecker {
             if subscription.ended <= message.invoked { return }
             if message.publish.isRetained {
                 match.replays += subscription.replays.count { $0 > message.invoked }
+                if subscription.mayReplay && subscription.replayedBy > message.invoked {
+                    match.mayBeReplay = true
+                }
             }
             guard subscription.begun < until else { continue }
             let isUnwanted = isOwn && subscription.isNoLocal
@@ -177,7 +194,7 @@ extension HistoryChecker {
 
     /// The events of the session's latest SUBSCRIBE for each filter that matches the topic, and of
     /// the UNSUBACK that ended it.
-    private mutating func subscriptions(of session: Int, to topic: Int) -> [Int] {
+    mutating func subscriptions(of session: Int, to topic: Int) -> [Int] {
         topics.filters(matching: topic).flatMap {
             sessions[session].subscriptions[$0]?.last.map { [$0.renewed, $0.ended] } ?? []
         }
@@ -267,6 +284,13 @@ extension HistoryChecker {
             report.add(
                 .cause, "\(delivery.id) was sent once with QoS 0 and reached \(name) again",
                 proofEvents)
+        } else if bounds.isFaultless, !message.isRepeated,
+            let latest = clients[sessions[session].client].latest,
+            connections[latest].attached < receipt.first
+        {
+            report.add(
+                .faultless, "\(delivery.id) reached \(name) again on the same connection",
+                proofEvents)
         }
     }
 
@@ -346,6 +370,8 @@ extension HistoryChecker {
                 "the retained message \(message.publish.id) was replayed to a shared "
                     + "subscription of \(name(session: session))", [message.invoked, event])
         }
+        // With Retain As Published, a live message has the flag too, and is no read of the topic.
+        if match.keepsFlag && match.live + match.shared > 0 { return }
         guard var read = reads[id] else {
             reads[id] = RetainedReads(first: event, asked: match.begun, delivered: event)
             return

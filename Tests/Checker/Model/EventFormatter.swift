@@ -34,10 +34,11 @@ package struct EventFormatter {
         case .connected(let isResumed):
             isResumed ? "is connected to its old session" : "is connected with a new session"
         case .refused: "is refused"
+        case .abort: "closes the connection"
         case .closed: "finds the connection closed"
         case .disconnect(_, let keepsWill):
             "disconnects" + (keepsWill ? " and wants its will published" : "")
-        case .subscribe(let subscribe): "subscribes to \(subscribe.filter), QoS \(subscribe.qos)"
+        case .subscribe(let subscribe): text(subscribe)
         case .unsubscribe(_, let filter): "unsubscribes from \(filter)"
         case .publish(let publish): "publishes " + text(publish)
         case .ok(let id, _): "\(id) is acknowledged"
@@ -63,6 +64,14 @@ package struct EventFormatter {
         return "connects for \(session)\(expiry)\(will)\(delay)"
     }
 
+    private func text(_ subscribe: Subscribe) -> String {
+        "subscribes to \(subscribe.filter), QoS \(subscribe.qos)"
+            + (subscribe.isNoLocal ? ", no local" : "")
+            + (subscribe.keepsFlag ? ", retain as published" : "")
+            + (subscribe.wantsRetained ? "" : ", no retained messages")
+            + (subscribe.identifier == 0 ? "" : ", identifier \(subscribe.identifier)")
+    }
+
     private func text(_ publish: Publish) -> String {
         let what = publish.isEmpty ? " (empty)" : ""
         let retained = publish.isRetained ? ", retained" : ""
@@ -72,6 +81,7 @@ package struct EventFormatter {
     private func text(_ delivery: Delivery) -> String {
         let flags =
             (delivery.isRetained ? ", retained" : "") + (delivery.isDuplicate ? ", DUP" : "")
+            + (delivery.identifiers.isEmpty ? "" : ", identifiers \(delivery.identifiers)")
         return "gets \(delivery.id) from \(delivery.topic), QoS \(delivery.qos)\(flags)"
     }
 }

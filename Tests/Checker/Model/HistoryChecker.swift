@@ -71,6 +71,7 @@ package struct HistoryChecker {
         case .connected(let isResumed):
             try attach(try connection(next), isResumed: isResumed)
         case .refused: try refuse(try connection(next))
+        case .abort: abort(try connection(next))
         case .closed: end(try connection(next))
         case .disconnect(let id, let keepsWill):
             try disconnect(try attached(next), id, keepsWill: keepsWill)

@@ -2,7 +2,7 @@
 /// documentation.
 package enum Invariant: Int, CaseIterable, Sendable {
     case cause, storedDelivery, exactlyOnce, order, retained, subscribed, oneConnection, will
-    case tenants, sessionExpiry, sharedOnce, revoked
+    case tenants, sessionExpiry, sharedOnce, revoked, unchanged, identifiers, faultless
 
     package var name: String { "I\(rawValue)" }
 
@@ -20,6 +20,9 @@ package enum Invariant: Int, CaseIterable, Sendable {
         case .sessionExpiry: "a session lasts for its expiry interval"
         case .sharedOnce: "one member of a shared group gets a message"
         case .revoked: "no delivery follows a revoked permission"
+        case .unchanged: "payload and properties arrive unchanged"
+        case .identifiers: "a message carries the identifiers of its subscriptions"
+        case .faultless: "without faults, nothing is refused, closed, lost or repeated"
         }
     }
 }

@@ -11,7 +11,10 @@ extension HistoryChecker {
 
     mutating func checkLosses() {
         for client in clients.indices { forgetUnanswered(of: client, at: time) }
-        let holders = holders()
+        let everyHolder = holders()
+        checkIdentifiersComplete(everyHolder)
+        if bounds.isFaultless { checkQoS0Losses(everyHolder) }
+        let holders = everyHolder.map { $0.filter { $0.subscription.lowestQoS > 0 } }
         for id in messages.indices {
             let message = messages[id]
             guard message.outcome == .ok, message.qos > 0, !message.publish.isEmpty else {
@@ -38,7 +41,7 @@ extension HistoryChecker {
             else { continue }
             for filter in sessions[session].filters {
                 guard let subscription = sessions[session].subscriptions[filter]?.last,
-                    subscription.isHeld, subscription.lowestQoS > 0
+                    subscription.isHeld
                 else { continue }
                 holders[filter].append(
                     Holder(

@@ -44,7 +44,11 @@ extension HistoryChecker {
         if let last = row.indices.last, row[last].ended == never {
             row[last].renewed = event
             row[last].replays.append(never)
+            row[last].replayedBy = never
             row[last].keepsFlag = row[last].keepsFlag || subscribe.keepsFlag
+            row[last].alwaysKeepsFlag = row[last].alwaysKeepsFlag && subscribe.keepsFlag
+            row[last].mayReplay = row[last].mayReplay || subscribe.wantsRetained
+            row[last].identifiers.append(subscribe.identifier)
             row[last].lowestQoS = min(row[last].lowestQoS, subscribe.qos)
             row[last].highestQoS = max(row[last].highestQoS, subscribe.qos)
             // Either value may apply for a while, so the required and the allowed deliveries then
@@ -56,9 +60,13 @@ extension HistoryChecker {
                     begun: event, renewed: event, lowestQoS: subscribe.qos,
                     highestQoS: subscribe.qos, isNoLocal: subscribe.isNoLocal,
                     wantsRetained: subscribe.wantsRetained,
-                    keepsFlag: subscribe.keepsFlag))
+                    keepsFlag: subscribe.keepsFlag, alwaysKeepsFlag: subscribe.keepsFlag,
+                    mayReplay: subscribe.wantsRetained, identifiers: [subscribe.identifier]))
         }
         sessions[session].subscriptions[filter] = row
+        if !sessions[session].replaying.contains(filter) {
+            sessions[session].replaying.append(filter)
+        }
     }
 
     mutating func unsubscribe(
@@ -125,9 +133,9 @@ extension HistoryChecker {
             messages[number].completed = event
             messages[number].completedAt = time
             let message = messages[number]
+            checkAccepted(id, outcome, invoked: message.invoked)
             guard outcome != .unknown, answered == message.connection else { return }
-            connections[message.connection].answered = max(
-                connections[message.connection].answered, message.invoked)
+            recordResponse(to: message.invoked, on: message.connection)
             prove(message.connection, message.invoked, at: message.invokedAt)
         case .request(let number):
             guard requests[number].outcome == .open else {
@@ -135,11 +143,25 @@ extension HistoryChecker {
             }
             requests[number].outcome = outcome
             let request = requests[number]
+            // The broker does not respond to DISCONNECT.
+            if request.kind != .disconnect { checkAccepted(id, outcome, invoked: request.invoked) }
             complete(request, outcome, qos: qos)
             guard outcome != .unknown, request.connection >= 0 else { return }
-            connections[request.connection].answered = max(
-                connections[request.connection].answered, request.invoked)
+            recordResponse(to: request.invoked, on: request.connection)
             prove(request.connection, request.invoked, at: request.invokedAt)
+        }
+    }
+
+    /// A response proves that the broker has handled the connection's earlier packets.
+    private mutating func recordResponse(to invoked: Int, on connection: Int) {
+        connections[connection].answered = max(connections[connection].answered, invoked)
+        let session = connections[connection].session
+        for filter in sessions[session].replaying {
+            guard let row = sessions[session].subscriptions[filter],
+                row.last?.replays.last ?? never < invoked
+            else { continue }
+            sessions[session].subscriptions[filter]?[row.count - 1].replayedBy = event
+            sessions[session].replaying.removeAll { $0 == filter }
         }
     }
 

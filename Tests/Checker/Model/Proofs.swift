@@ -152,6 +152,8 @@ extension HistoryChecker {
                 for holder in holders[filter]
                 where holder.subscription.held < connection.proof {
                     let pair = Pair(session: holder.session, message: will)
+                    let isOwn = connection.client == sessions[holder.session].client
+                    if isOwn && holder.subscription.isNoLocal { continue }
                     if receipts[pair] != nil || isExcused(will, at: holder.session) { continue }
                     let name = name(session: holder.session)
                     report.add(

@@ -54,6 +54,8 @@ struct Connection {
     /// The event of its DISCONNECT.
     var disconnect: Int?
     var keepsWill = false
+    /// Whether the client ended the connection itself.
+    var isAborted = false
     /// The time by which the broker had read the DISCONNECT.
     var disconnectReadAt: UInt64?
     /// The connection that was attached next for the same client.
@@ -74,6 +76,8 @@ struct Session {
     var subscriptions: [Int: [Subscription]] = [:]
     /// The keys of `subscriptions` in the order of subscribing.
     var filters: [Int] = []
+    /// The filters whose `Subscription.replayedBy` is not known yet.
+    var replaying: [Int] = []
 
     var isStored: Bool { expiry > 0 }
 }
@@ -87,6 +91,9 @@ struct Subscription {
     /// For each SUBSCRIBE, the event of its SUBACK. Until then the SUBSCRIBE may replay retained
     /// messages.
     var replays: [Int] = [never]
+    /// The event of the first response to a packet that was sent after the last SUBACK. A replay
+    /// may follow its SUBACK, but it has no message that was published after this event.
+    var replayedBy = never
     /// The event of the SUBACK since which the subscription is certainly active.
     var held = never
     /// The event of an UNSUBSCRIBE that was not followed by another SUBACK.
@@ -98,8 +105,14 @@ struct Subscription {
     var highestQoS: UInt8
     var isNoLocal: Bool
     var wantsRetained: Bool
-    /// Live messages keep their retain flag.
+    /// Whether any SUBSCRIBE asked that live messages keep their retain flag.
     var keepsFlag: Bool
+    /// Whether every SUBSCRIBE asked for that.
+    var alwaysKeepsFlag: Bool
+    /// Whether any SUBSCRIBE asked for retained messages.
+    var mayReplay: Bool
+    /// The subscription identifier of each SUBSCRIBE, or 0 for none.
+    var identifiers: [UInt64]
 
     var isHeld: Bool { held != never && leaving == never && ended == never }
 }
@@ -169,6 +182,10 @@ struct Receipt {
     var redeliveries = 0
     /// The event of the last acknowledgement.
     var acknowledged = never
+    /// The subscription identifiers of all deliveries.
+    var identifiers: [UInt64] = []
+    /// Whether one of the deliveries may have been the replay of a retained message.
+    var mayBeReplay = false
 }
 
 /// A session and a message.
