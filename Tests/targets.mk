@@ -3,10 +3,10 @@
 .PHONY: deps build-apus build-checker build-tests stage uninstall dist packaging-test \
 	install-test core conformance compatibility end-to-end repair-test backup-scaling console-test \
 	monitoring callback-latency paging fuzz-api embedding differential clients soak sanitize mutants \
-	fuzz fuzz-files data bench-check bench-baselines bench-targets cluster-costs failover elections \
-	digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges simulate-groups \
-	simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak elastic upgrade-test \
-	endurance any-node bad-input crashes power-cuts examples
+	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
+	elections digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges \
+	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
+	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples
 
 # These variables tell the scripts where the programs are.
 ifneq ($(PREBUILT),)
@@ -15,6 +15,9 @@ export APUS_BINARY = $(abspath $(PREBUILT))/apus
 export BINARY = $(APUS_BINARY)
 export CHECKER = $(abspath $(PREBUILT))/check-history
 endif
+
+# Of the packages for cluster tests, record.py needs only paho.
+INSTALL_RECORDER = /usr/bin/python3 -c 'import paho.mqtt.client' 2>/dev/null || Packaging/install-deps.sh --cluster
 
 ##@ Building and packaging
 
@@ -57,7 +60,7 @@ conformance: deps ## run the conformance tests on both pollers, with faults, on 
 	$(BUILD_TESTS)
 	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(RUN_TESTS) --filter Conformance
 
-compatibility: deps ## check released data directories and the released interface
+compatibility: deps ## check the data directories, backups and interfaces of all releases
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
 
@@ -117,8 +120,10 @@ clients: ## test with third-party MQTT clients
 	$(call build,apus)
 	Tests/Conformance/clients.sh
 
-soak: deps ## check one node with the model of mqload; needs mqload
+soak: deps ## check random traffic through one node, with both pollers [ARGS="SEEDS SECONDS"]
+	@$(INSTALL_RECORDER)
 	$(call build,apus)
+	$(call build,check-history)
 	Tests/Conformance/soak.sh $(ARGS)
 
 # APUS_CORE keeps the large libraries out of these two builds.
@@ -147,6 +152,10 @@ data: ## store data directories and golden bytes for the tests of later releases
 	$(call build,apus)
 	Tests/System/Compatibility/archive.py $(PROGRAMS)/apus
 
+interface: deps ## list the interface of a release for the tests of later releases (VERSION=x.y.z)
+	$(call build,apus)
+	Tests/System/Compatibility/released.py $(PROGRAMS)/apus --record-interface "$(VERSION)"
+
 ##@ Benchmarks
 
 bench-check: ## fail if an operation costs more than its ceiling in Perf/Baselines/micro.txt
@@ -163,10 +172,11 @@ bench-targets: ## measure the tables of Docs/PERFORMANCE.md [ARGS="--only burst"
 	Packaging/install-deps.sh --clients
 	$(call build,apus)
 	$(call build,apus-perf)
-	Perf/targets.py $(ARGS)
+	Perf/targets.py --build $(PROGRAMS) $(ARGS)
 
-cluster-costs: deps ## measure CPU and latency per message on three nodes; needs mqload
+cluster-costs: deps ## measure CPU and latency per message on three nodes [ARGS="--rounds 5"]
 	$(call build,apus)
+	$(call build,apus-perf)
 	Tests/Checker/costs.py $(ARGS)
 
 failover: deps ## measure the gap in delivery when a node is killed [ARGS="--rounds 50"]
@@ -237,8 +247,10 @@ cluster-slice: ## run a short cluster-test; skipped without network namespaces
 			--rate 150 --busy --may-skip; \
 	else echo "skipped: the tools for network namespaces cannot be installed"; fi
 
-cluster-soak: deps ## check three nodes with the model of mqload [ARGS="--seeds 10"]
+cluster-soak: deps ## check random traffic through three nodes [ARGS="--seeds 10"]
+	@$(INSTALL_RECORDER)
 	$(call build,apus)
+	$(call build,check-history)
 	Tests/Checker/soak.py $(ARGS)
 
 elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="load split join idle"]

@@ -52,7 +52,7 @@ class Run:
         options = self.options
         mqload = options.mqload and find_mqload(self.work)
         if options.mqload and not mqload:
-            print("without mqload: it is not on the PATH, nor named by MQLOAD")
+            print("skipped: the additional load, because mqload is neither on the PATH nor named by MQLOAD")
         with contextlib.ExitStack() as stack:
             self.cluster = Cluster(
                 self.work, options.nodes, random.Random(options.seed), {"cluster.voters": options.voters},

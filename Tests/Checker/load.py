@@ -45,7 +45,7 @@ def is_only_held(result):
 
 
 def find_mqload(work):
-    """$MQLOAD, or on the PATH, or built from where `make soak` finds it; else None."""
+    """$MQLOAD, or on the PATH, or built from $APUS_SHARED/mqload; else None."""
     found = os.environ.get("MQLOAD") or shutil.which("mqload")
     source = pathlib.Path(os.environ.get("APUS_SHARED", HERE.parents[2] / "shared")) / "mqload"
     if found or not source.is_dir():

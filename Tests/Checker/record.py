@@ -4,6 +4,7 @@
     record.py --nodes 127.0.0.1:1883[,HOST:PORT...] --out FILE [--seed N] [--seconds S]
               [--clients N] [--rate OPERATIONS_PER_SECOND] [--disjoint] [--keepers N]
               [--fault COMMAND --every S | --told] [--calm S] [--limbo S]
+              [--faultless] [--varied] [--steady N]
 
 One thread serves all clients, so the order of the events is the order in which they happened. Every
 connection of a client goes to a node chosen at random. A fault is a shell command (kill, restart,
@@ -16,6 +17,10 @@ With `--told` somebody else makes the faults, and writes 1 to the standard input
 ends `calm` seconds after that input. Losses are judged for subscriptions that last until the end, which few random ones do:
 `keepers` are further stored sessions that subscribe to everything once and keep it.
 
+`--faultless` declares that the broker has no faults, which lets the checker apply I14. `--varied` adds unusual topics, and
+the subscription options and identifiers of MQTT 5. `steady` clients are further clients that never disconnect or
+unsubscribe. They subscribe to each filter at most once, at a random time, so that every later message is checked for them.
+
 Needs Debian's python3-paho-mqtt (1.6) or its successor.
 """
 import argparse
@@ -26,10 +31,12 @@ import socket
 import subprocess
 import sys
 import time
+import zlib
 
 import paho.mqtt.client as mqtt
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
+from paho.mqtt.subscribeoptions import SubscribeOptions
 
 NEVER = 0xFFFFFFFF  # session expiry of MQTT 5 that has no end
 KEEP_ALIVE = 5
@@ -39,6 +46,19 @@ GROUPS = ["$share/g1/a/+", "$share/g2/b/#", "$share/g3/s/+"]
 # With --disjoint: no two that match the same topic.
 DISJOINT_FILTERS = ["a/+", "b/#", "c", "will/#"]
 DISJOINT_GROUPS = ["$share/g3/s/+"]
+# With --varied: empty levels, a space, a letter outside ASCII, and the parent of a `#`.
+VARIED_TOPICS = ["b", "/2", "a/", "b//x y", "b/\u00e9/2"]
+VARIED_FILTERS = ["+", "+/+", "/#", "b/+/+", "+/\u00e9/#", "b//x y"]
+# The properties that a broker forwards unchanged.
+FORWARDED = ["PayloadFormatIndicator", "ContentType", "ResponseTopic", "CorrelationData", "UserProperty"]
+
+
+def digest(data):
+    return f"{zlib.crc32(data):08x}"
+
+
+def properties_digest(properties):
+    return digest(repr([getattr(properties, name, None) for name in FORWARDED]).encode())
 
 
 class History:
@@ -57,7 +77,7 @@ class History:
         now = (time.monotonic_ns() - self.begin) // 1000
         fields = [str(now), str(connection), verb, *map(str, words)]
         for key, value in keys.items():
-            if value is None or value is False or value == 0 and key not in ("clean",):
+            if value is None or value is False or value == 0 and key not in ("clean", "retained"):
                 continue
             fields.append(f"{key.replace('_', '-')}={escaped(value)}")
         self.file.write(" ".join(fields) + "\n")
@@ -68,7 +88,7 @@ class History:
         return f"{letter}{self.ids}"
 
     def payload(self, message, size=0):
-        return f"{self.run} {message} ".encode() + b"x" * size
+        return f"{self.run} {message} ".encode() + random.Random(message).randbytes(size // 2).hex().encode()
 
     def message(self, payload):
         """The id in a payload, or None if it is from another run."""
@@ -96,6 +116,9 @@ class Client:
         self.published = {}  # packet id: message
         self.filters = []
         self.is_keeper = False
+        self.is_steady = False
+        self.is_varied = False
+        self.keep_alive = KEEP_ALIVE
         self.has_subscribed = False
         self.last_seen = time.monotonic()
         self.paho = None
@@ -136,7 +159,7 @@ class Client:
         will = self.set_will()
         self.history.write(
             self.connection, "connect", client=self.name, clean=0 if is_stored else None,
-            expiry="never" if is_stored else None, keepalive=KEEP_ALIVE, **will)
+            expiry="never" if is_stored else None, keepalive=self.keep_alive, **will)
         host, port = self.rng.choice(self.nodes)
         options = {}
         if self.version == mqtt.MQTTv5:
@@ -145,7 +168,7 @@ class Client:
             options["properties"].SessionExpiryInterval = NEVER if is_stored else 0
         self.keep_releases()
         try:
-            self.paho.connect(host, port, keepalive=KEEP_ALIVE, **options)
+            self.paho.connect(host, port, keepalive=self.keep_alive, **options)
             self.is_connecting = True
         except OSError:
             # Without a socket no CONNECT has left.
@@ -163,12 +186,42 @@ class Client:
 
     def subscribe(self, filter, qos):
         operation = self.history.id("s")
-        self.history.write(self.connection, "subscribe", operation, filter=filter, qos=qos)
-        _, packet = self.paho.subscribe(filter, qos)
+        keys, arguments = self.subscription_options(filter, qos)
+        self.history.write(self.connection, "subscribe", operation, filter=filter, qos=qos, **keys)
+        _, packet = self.paho.subscribe(filter, **arguments)
         if self.connection:  # sending may have found its end
             self.pending[packet] = (operation, qos)
         if filter not in self.filters:
             self.filters.append(filter)
+
+    def subscription_options(self, filter, qos):
+        """Returns the keys of the event, and the arguments of paho's `subscribe`."""
+        if not self.is_varied or self.version != mqtt.MQTTv5:
+            return {}, {"qos": qos}
+        no_local = self.rng.random() < 0.2 and not filter.startswith("$share/")
+        as_published = self.rng.random() < 0.3
+        # For a client's own retained message, No Local and Retain Handling 0 contradict each other
+        # ([MQTT-3.8.3-3], [MQTT-3.3.1-9]), so the two are not combined.
+        wants_retained = self.rng.random() < 0.8 and not no_local
+        options = SubscribeOptions(qos, no_local, as_published, retainHandling=0 if wants_retained else 2)
+        properties, identifier = Properties(PacketTypes.SUBSCRIBE), None
+        if self.rng.random() < 0.7:
+            # Each length of the variable byte integer is equally likely.
+            properties.SubscriptionIdentifier = identifier = self.rng.randrange(1, 128 ** self.rng.randint(1, 4))
+        keys = {
+            "no_local": no_local, "as_published": as_published, "retained": None if wants_retained else 0,
+            "identifier": identifier}
+        return keys, {"options": options, "properties": properties}
+
+    def publish_properties(self, message):
+        if self.version != mqtt.MQTTv5 or self.rng.random() < 0.5:
+            return None
+        values = [1, f"text/{message}", f"reply/{message}", message.encode(), [("k", message), ("a", ""), ("k", "2")]]
+        properties = Properties(PacketTypes.PUBLISH)
+        for name, value in zip(FORWARDED, values):
+            if self.rng.random() < 0.5:
+                setattr(properties, name, value)
+        return properties
 
     def unsubscribe(self, filter):
         operation = self.history.id("u")
@@ -183,10 +236,11 @@ class Client:
         message = self.history.id("m")
         is_empty = retain and self.rng.random() < 0.2
         payload = b"" if is_empty else self.history.payload(message, self.rng.choice([0, 0, 300]))
+        properties = self.publish_properties(message)
         self.history.write(
             self.connection, "publish", message, topic=topic, qos=qos, retain=retain,
-            empty=is_empty)
-        sent = self.paho.publish(topic, payload, qos, retain)
+            empty=is_empty, payload=digest(payload), properties=properties_digest(properties))
+        sent = self.paho.publish(topic, payload, qos, retain, properties)
         if qos:
             self.published[sent.mid] = message
 
@@ -210,7 +264,7 @@ class Client:
     @property
     def is_patient(self):
         """Whether a broker that has not answered a DISCONNECT is still waited for."""
-        return time.monotonic() <= self.last_seen + KEEP_ALIVE
+        return time.monotonic() <= self.last_seen + self.keep_alive
 
     def drain(self, is_quiet):
         """Throws away what comes behind a DISCONNECT. Its end is the answer, unless a fault was near or
@@ -229,6 +283,7 @@ class Client:
 
     def fail(self):
         """The connection ends without DISCONNECT: nothing more may be sent on it."""
+        self.history.write(self.connection, "abort")
         self.is_up = False
         try:
             self.paho.socket().shutdown(socket.SHUT_RDWR)
@@ -304,9 +359,13 @@ class Client:
         number = self.history.message(message.payload)
         if number is None:
             return
+        properties = getattr(message, "properties", None)
         self.history.write(
             self.connection, "deliver", number, topic=message.topic, qos=message.qos,
-            retain=bool(message.retain), dup=bool(message.dup) and message.qos < 2)
+            retain=bool(message.retain), dup=bool(message.dup) and message.qos < 2,
+            payload=digest(message.payload),
+            properties=properties_digest(properties) if self.version == mqtt.MQTTv5 else None,
+            identifiers=",".join(map(str, getattr(properties, "SubscriptionIdentifier", []))) or None)
         if message.qos:
             self.history.write(self.connection, "ack", number)
 
@@ -322,16 +381,23 @@ class Run:
         self.history = History(options.out, f"r{options.seed}-{os.getpid()}-{time.time_ns()}")
         self.filters = DISJOINT_FILTERS if options.disjoint else FILTERS
         self.groups = DISJOINT_GROUPS if options.disjoint else GROUPS
+        self.topics = TOPICS + VARIED_TOPICS * options.varied
+        self.filters = self.filters + VARIED_FILTERS * (options.varied and not options.disjoint)
         self.clients = []
-        for number in range(options.clients + options.keepers):
+        for number in range(options.clients + options.keepers + options.steady):
             version = mqtt.MQTTv5 if number % 2 else mqtt.MQTTv311
-            is_keeper = number >= options.clients
+            is_steady = number >= options.clients + options.keepers
+            is_keeper = number >= options.clients and not is_steady
             kind = "stored" if is_keeper or number % 4 < 2 else "transient"
             name = f"{kind}-{number}-{os.getpid()}"
             client = Client(self.history, name, nodes, self.rng, version, kind)
             # A filter that ever had QoS 0 proves no loss.
             client.asks = [0, 1, 1, 2] if number % 3 == 0 else [1, 1, 2]
-            client.is_keeper = is_keeper
+            client.is_keeper, client.is_steady = is_keeper, is_steady
+            client.is_varied = options.varied and not is_keeper
+            if options.faultless:
+                # A busy machine must not make either side close a connection.
+                client.keep_alive = 60
             self.clients.append(client)
         self.end = float("inf") if options.told else time.monotonic() + options.seconds
         self.fault = None
@@ -397,7 +463,11 @@ class Run:
                 client.subscribe("#", 2)
         elif chance < 0.80 and client.unanswered() < 50:
             client.publish(
-                self.rng.choice(TOPICS), self.rng.choice([0, 1, 1, 2]), self.rng.random() < 0.1)
+                self.rng.choice(self.topics), self.rng.choice([0, 1, 1, 2]), self.rng.random() < 0.1)
+        elif client.is_steady:
+            filter = self.rng.choice(self.filters)
+            if chance > 0.95 and filter not in client.filters:
+                client.subscribe(filter, self.rng.choice([0, 1, 2]))
         elif chance < 0.93:
             filters = self.groups if self.rng.random() < 0.2 else self.filters
             client.subscribe(self.rng.choice(filters), self.rng.choice(client.asks))
@@ -411,8 +481,8 @@ class Run:
     def run(self):
         pause = 1 / self.options.rate
         due = time.monotonic()
-        if self.options.limbo:
-            bounds = {"limbo": self.options.limbo}
+        if self.options.limbo or self.options.faultless:
+            bounds = {"limbo": self.options.limbo, "faultless": self.options.faultless}
             if self.options.fault or self.options.told:
                 bounds["fence"] = self.options.limbo
             self.history.write(0, "bounds", **bounds)
@@ -442,7 +512,7 @@ class Run:
         if not self.reach(limit, self.all_up):
             return False
         for client in self.clients:
-            if client.kind == "transient":
+            if client.kind == "transient" and not client.is_steady:
                 for filter in DISJOINT_FILTERS if self.options.disjoint else ["#"]:
                     client.subscribe(filter, 1)
         if not self.reach(limit, self.all_answered):
@@ -450,7 +520,8 @@ class Run:
         for client in self.clients:
             client.publish(self.rng.choice(TOPICS), 1, False)
         # A will comes at the latest when the keep-alive of a lost connection is over.
-        quiet = KEEP_ALIVE * 1.5 + 6
+        # Without faults, the broker sees every connection close at once.
+        quiet = 6 if self.options.faultless else KEEP_ALIVE * 1.5 + 6
         if not self.reach(limit, lambda: self.all_answered() and self.is_quiet(quiet)):
             return False
         self.history.write(0, "settled")
@@ -493,6 +564,9 @@ def main():
     parser.add_argument("--every", type=float, default=5)
     parser.add_argument("--told", action="store_true", help="faults are told on the standard input")
     parser.add_argument("--keepers", type=int, default=0)
+    parser.add_argument("--steady", type=int, default=0, help="further clients that stay connected and subscribed")
+    parser.add_argument("--varied", action="store_true", help="unusual topics, and MQTT 5 subscription options")
+    parser.add_argument("--faultless", action="store_true", help="the broker has no faults; enables I14")
     parser.add_argument("--calm", type=float, default=0)
     parser.add_argument("--limbo", type=int)
     parser.add_argument("--patience", type=float, default=60)

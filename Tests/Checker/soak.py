@@ -1,105 +1,113 @@
 #!/usr/bin/env -S python3 -B
-"""mqload's soak against a cluster: every connection of every client goes to a node chosen at random.
+"""Runs random clients against nodes without faults, and checks every delivery with check-history.
 
-    soak.py [--nodes 3] [--seeds 3] [--seconds 15]
+Each seed gets new nodes. Every connection goes to a random node. The clients use MQTT 3.1.1 and 5, clean and
+persistent sessions, every QoS, retained messages, wills, shared subscriptions and the subscription options of MQTT 5.
 
-The soak takes the answer to a PINGREQ for proof that all before it has been delivered. MQTT promises no such
-thing, and between nodes QoS 0 does come later. So each PINGREQ is held back for a moment, and in return no
-QoS 0 message may be missing. It also wants order among all that a client gets, which shared groups do not
-promise: a run with no other complaint is counted apart.
+APUS_BINARY and CHECKER name the two programs. The history of a failed run is kept.
 """
 
 import argparse
-import collections
 import contextlib
-import json
+import ctypes
+import os
 import pathlib
-import random
 import re
-import socket
+import shutil
+import signal
 import subprocess
 import sys
 import tempfile
-import threading
-import time
 
-from load import find_mqload
-from nodes import Cluster
-from wire import frames, packet
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "System/EndToEnd"))
+import harness  # noqa: E402
 
-PINGREQ = 0xC0
-PING_DELAY_SECONDS = 0.15
-# Of its 16 clients the last four have shared subscriptions, and no others.
-MEMBER_OUT_OF_ORDER = re.compile(r"^soak round \d+: client 1[2-5]: .* \(order\)$", re.MULTILINE)
-
-
-class Balancer:
-    """A TCP port whose connections each lead to any of the nodes."""
-
-    def __init__(self, nodes, rng):
-        self.nodes, self.rng, self.counts = nodes, rng, collections.Counter()
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            client, node = self.listener.accept()[0], self.rng.choice(self.nodes)
-            self.counts[node.name] += 1
-            server = socket.create_connection(tuple(node.ports["tcp"].split(":")))
-            for source, sink in (client, server), (server, client):
-                sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                threading.Thread(target=self.carry, args=(source, sink), daemon=True).start()
-
-    @staticmethod
-    def carry(source, sink):
-        rest = b""
-        with contextlib.suppress(OSError):
-            while received := source.recv(1 << 16):
-                whole, rest = frames(rest + received)
-                for first, body in whole:
-                    if first == PINGREQ:
-                        time.sleep(PING_DELAY_SECONDS)
-                    sink.sendall(packet(first, body))
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_WR)
+CHECKER = os.environ.get("CHECKER", harness.ROOT / ".build/release/check-history")
+# A run that has no case to check for one of these invariants fails.
+REQUIRED = ["I0", "I1", "I2", "I3", "I4", "I5", "I7", "I9", "I10", "I12", "I13", "I14"]
+SETTLE_SECONDS = 120
+NODE_OPTIONS = {
+    "loops": 2,
+    # The checker cannot know which messages a full queue has dropped.
+    "tenantDefaults.SessionInboxSize": 65535,
+    # QoS 0 messages for persistent sessions may be dropped while a range changes its leader.
+    "cluster.balancer.enabled": False,
+    # A busy test machine must not make the node refuse clients.
+    "limits.loopLag": "1m",
+}
+IO_URING_SETUP = 425
 
 
-def soak(mqload, port, seed, version, seconds):
-    """Its figures, or None. A tenant for each run: nobody meets the retained messages of another."""
-    done = subprocess.run(
-        [mqload, "soak", "--port", str(port), "--seed", str(seed), "--duration", str(seconds), "--offline",
-         "--share", "--user", f"soak-{seed}-{version}/load", *["--v5"] * (version == 5)],
-        capture_output=True, text=True, errors="replace")
-    figures = json.loads(done.stdout) if done.returncode in (0, 1) else None
-    if not figures or figures["discrepancies"] != len(MEMBER_OUT_OF_ORDER.findall(done.stderr)):
-        print(f"FAILED: seed {seed}, MQTT {version}\n{done.stderr[-2000:]}")
-        return None
-    return figures
+def has_io_uring():
+    """Whether the kernel lets this process create a ring, and is new enough for Apus to use one."""
+    ring = ctypes.CDLL(None).syscall(IO_URING_SETUP, 1, ctypes.create_string_buffer(120))
+    if ring < 0:
+        return False
+    os.close(ring)
+    return tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 1)
+
+
+def check(addresses, history, seed, options):
+    """Records a history and checks it. Returns the problems."""
+    recorder = subprocess.run(
+        [HERE / "record.py", "--nodes", addresses, "--out", history, "--seed", str(seed),
+         "--seconds", str(options.seconds), "--rate", str(options.rate), "--patience", str(SETTLE_SECONDS),
+         "--faultless", "--varied", "--keepers", "2", "--steady", "8"],
+        timeout=options.seconds + 2 * SETTLE_SECONDS)
+    checker = subprocess.run([CHECKER, history], stdout=subprocess.PIPE, text=True, timeout=SETTLE_SECONDS)
+    print(checker.stdout, end="")
+    problems = [
+        f"{name} was not checked" for name in REQUIRED if not re.search(rf"{name} +(holds|BROKEN)", checker.stdout)]
+    if recorder.returncode:
+        problems.append("the clients did not get all their responses")
+    if checker.returncode:
+        problems.append(f"check-history exited with status {checker.returncode}")
+    return problems
+
+
+def soak(seed, options):
+    """Runs one seed, and returns whether it passed."""
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="apus-soak-"))
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(harness.Cluster())
+        settings = NODE_OPTIONS | {"poller": options.poller} | dict(one.split("=", 1) for one in options.set)
+        nodes = [] if options.broker else cluster.start(options.nodes, settings)
+        addresses = options.broker or ",".join(node.listeners["tcp"] for node in nodes)
+        problems = check(addresses, folder / "history", seed, options)
+        for node in nodes:
+            (folder / f"log-{node.name}").write_text(node.log)
+            if node.process.poll() is not None:
+                problems.append(f"node {node.name} exited with status {node.process.returncode}")
+    if problems:
+        print(f"FAILED: seed {seed}, poller {options.poller}: {'; '.join(problems)}. See {folder}")
+    else:
+        shutil.rmtree(folder)
+    return not problems
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--seeds", type=int, default=3, help="each with MQTT 3.1.1 and 5")
-    parser.add_argument("--seconds", type=int, default=15)
-    options, rng = parser.parse_args(), random.Random(1)
-    with tempfile.TemporaryDirectory(prefix="apus-soak-") as folder:
-        work = pathlib.Path(folder)
-        if not (mqload := find_mqload(work)):
-            sys.exit("error: mqload not found; set MQLOAD to its path (see Docs/BENCHMARKING.md)")
-        with contextlib.closing(Cluster(work, options.nodes, rng)) as cluster:
-            balancer = Balancer(cluster.nodes, rng)
-            runs = [
-                soak(mqload, balancer.port, seed, version, options.seconds)
-                for seed in range(1, options.seeds + 1) for version in (3, 5)]
-    deliveries, reconnects, disorders = (
-        sum(run[name] for run in runs if run) for name in ("deliveries", "reconnects", "discrepancies"))
-    print(
-        f"soak: {len(runs)} runs, {runs.count(None)} failed; {deliveries} deliveries, {disorders} of them out of "
-        f"order to members of groups; {reconnects} reconnects; connections by node: "
-        f"{dict(sorted(balancer.counts.items()))}")
-    return 0 if all(runs) else 1
+    parser.add_argument("--seed", type=int, default=1, help="the first seed")
+    parser.add_argument("--seeds", type=int, default=3, help="the number of seeds")
+    parser.add_argument("--seconds", type=int, default=15, help="of traffic for each seed")
+    parser.add_argument("--rate", type=int, default=400, help="operations per second")
+    parser.add_argument("--poller", choices=["auto", "epoll", "io_uring"], default="auto")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="an option of the nodes")
+    parser.add_argument("--broker", metavar="HOST:PORT", help="use this running broker instead of new nodes")
+    options = parser.parse_args()
+    if options.seeds < 1:
+        parser.error("--seeds must be at least 1")
+    sys.stdout.reconfigure(line_buffering=True)
+    # SIGTERM must end the nodes too.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    if options.poller == "io_uring" and not has_io_uring():
+        print("skipped: the soak with io_uring, which this kernel or container does not offer")
+        return 0
+    results = [soak(seed, options) for seed in range(options.seed, options.seed + options.seeds)]
+    print(f"soak with poller {options.poller}: {len(results)} runs, {results.count(False)} failed")
+    return 0 if all(results) else 1
 
 
 if __name__ == "__main__":
