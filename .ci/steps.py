@@ -1,0 +1,172 @@
+"""Runs the steps of continuous integration, and reports their times, skips and failures.
+
+    .ci/run                         everything
+    .ci/run --list                  the names and commands of the steps
+    .ci/run lint soak               these steps, and the builds that they need
+    .ci/run end-to-end/jwt          one end-to-end file; `end-to-end` names them all
+    .ci/run --only soak             this step alone, with the programs of the last run
+
+Each step's output is printed when the step ends. While it runs, the output is in .build-ci/logs.
+"""
+
+import argparse
+import os
+import re
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from runner import Lane, Result, Runner, Step, clock
+
+ROOT = Path(__file__).resolve().parents[1]
+LOGS = ROOT / ".build-ci/logs"
+# SwiftPM locks .build and may relink the programs in it, so the system tests use copies.
+PROGRAMS = ".build-ci/programs"
+# These variables would make a step check less than its name says.
+NARROWING_VARIABLES = [
+    "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
+    "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS",
+]
+
+# The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.
+BUILD = Lane("build", width=1, niceness=10)
+# Work that only computes. It fills the time in which the build cannot use every core.
+BACKGROUND = Lane("background", width=2, niceness=19)
+# Tests of real processes, which mostly wait.
+SYSTEM = Lane("system", width=3)
+SERIAL = Lane("serial", width=1)
+
+# The lines of Swift Testing, of unittest, and of our scripts. The first two also print test names.
+SKIP = re.compile(r"""^\W*(Test|Suite) .* skipped(: ".*"|\.)$|(^|\.\.\. )skipped ['"]|^(\S+: )?skipped: """)
+FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED)\b|BROKEN|SURVIVED")
+SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
+ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
+EXCERPT_LINES = 20
+
+
+def setup(*package_groups: str) -> Step:
+    """Installs everything first, because apt and pip cannot run twice at a time."""
+    commands = [f"Packaging/install-deps.sh --{group}" for group in package_groups]
+    commands += ["make .build-lint/installed .build-python/installed", "${SWIFT:-swift} package resolve"]
+    return Step("setup", "; ".join(commands), SERIAL, 20)
+
+
+def ci_steps() -> list[Step]:
+    def system(name: str, arguments: str = "") -> Step:
+        command = f"make {name.partition('/')[0]} PREBUILT={PROGRAMS} {arguments}".rstrip()
+        return Step(name, command, SYSTEM, 15, needs=["build-apus"])
+
+    copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
+    files = sorted((ROOT / "Tests/System/EndToEnd").glob("test_*.py"))
+    # The longest come first, so that the last ones end together.
+    system_tests = [
+        system("cluster-slice"),
+        system("compatibility"),
+        system("examples"),
+        system("differential", "ARGS='--rounds 40'"),
+        system("soak", "ARGS='2 5'"),
+        *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
+    ]
+    return [
+        setup("mosquitto", "examples", "cluster", "bench"),
+        Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
+        Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
+        Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"], after=["lint"]),
+        Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
+        *system_tests,
+        Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
+        Step("bench-check", "make bench-check PREBUILT=.build/release", BACKGROUND, 30, needs=["build-tests"]),
+        Step("stage", "make stage PREBUILT=.build/release", BUILD, 15, needs=["build-tests"]),
+        # The Swift tests use every core at normal priority, which would make the system tests time out.
+        Step("test", "make test", SERIAL, 30, needs=["build-tests"], after=[one.name for one in system_tests]),
+    ]
+
+
+def nightly_steps() -> list[Step]:
+    """One step at a time: several of them measure time or memory, and most need SwiftPM."""
+    minutes = {
+        "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
+        "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
+        "mutants": 360,
+    }
+    return [
+        setup("cluster"),
+        Step("build", "make build", SERIAL, 60, needs=["setup"]),
+        *(Step(target, f"make {target}", SERIAL, limit, needs=["build"]) for target, limit in minutes.items()),
+    ]
+
+
+def select(steps: Sequence[Step], names: Sequence[str], with_needs: bool) -> list[Step]:
+    wanted: set[str] = set()
+    for name in names:
+        matches = {step.name for step in steps if name in (step.name, step.name.partition("/")[0])}
+        if not matches:
+            raise ValueError(f"there is no step '{name}'; --list shows the steps")
+        wanted |= matches
+    # A step needs only steps that precede it in the list.
+    for step in reversed(steps):
+        if with_needs and step.name in wanted:
+            wanted.update(step.needs)
+    return [step for step in steps if step.name in wanted or not names]
+
+
+def lines(result: Result) -> list[str]:
+    return ESCAPE_SEQUENCE.sub("", result.output).splitlines()
+
+
+def skips(result: Result) -> list[str]:
+    return [line.strip() for line in lines(result) if SKIP.search(line)]
+
+
+def report(results: Sequence[Result], seconds: float) -> list[str]:
+    """The last lines of a run. The very last is Swift Testing's summary, if the step `test` printed one."""
+    text = ["", f"{'Step':<38}{'Start':>7}{'Time':>7}{'CPU':>7}  Result"]
+    for one in results:
+        times = ["", "", ""] if one.start is None else map(clock, [one.start, one.seconds, one.cpu_seconds])
+        text.append(f"{one.step.name:<38}{''.join(f'{time:>7}' for time in times)}  {one.problem or 'passed'}")
+    text.append(f"{'Total':<45}{clock(seconds):>7}{clock(sum(one.cpu_seconds for one in results)):>7}")
+    skipped = [f"  {one.step.name}: {line}" for one in results for line in skips(one)]
+    text += ["", f"Skipped: {len(skipped)}", *skipped, ""]
+    failed = [one for one in results if one.problem and one.start is not None]
+    for one in failed:
+        excerpt = [line for line in lines(one) if FAILURE.search(line)][:EXCERPT_LINES] or lines(one)[-EXCERPT_LINES:]
+        text += [f"{one.step.name} failed ({one.problem}); see {LOGS.relative_to(ROOT)}/{one.step.name}.log"]
+        text += [*(f"  {line}" for line in excerpt), ""]
+    summary = [line for one in results if one.step.name == "test" for line in lines(one) if SWIFT_SUMMARY.search(line)]
+    if any(one.problem for one in results):
+        verdict = f"FAILED: {', '.join(one.step.name for one in failed) or 'interrupted'}."
+        if not_run := sum(one.start is None for one in results):
+            verdict += f" Steps not run: {not_run}."
+        text.append(verdict + (" The next line counts only the Swift tests." if summary else ""))
+    else:
+        text.append(f"All steps passed: {len(results)}.")
+    return text + summary[-1:]
+
+
+def main() -> int:
+    suite = sys.argv[1]
+    parser = argparse.ArgumentParser(
+        f".ci/{suite}", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("steps", nargs="*", metavar="STEP")
+    parser.add_argument("--only", action="store_true", help="do not run the steps that the named ones need")
+    parser.add_argument("--list", action="store_true", help="print the steps instead of running them")
+    arguments = parser.parse_args(sys.argv[2:])
+    try:
+        steps = select({"run": ci_steps, "nightly": nightly_steps}[suite](), arguments.steps, not arguments.only)
+    except ValueError as error:
+        parser.error(str(error))
+    if arguments.list:
+        print("\n".join(f"{step.name:<38}{step.command}" for step in steps))
+        return 0
+    os.chdir(ROOT)
+    for name in NARROWING_VARIABLES:
+        os.environ.pop(name, None)
+    os.environ.update(CI="true", PWD=str(ROOT), PYTHONUNBUFFERED="1")
+    runner = Runner(steps, LOGS)
+    results = runner.run()
+    print("\n".join(report(results, runner.elapsed)))
+    return 1 if any(one.problem for one in results) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
