@@ -24,6 +24,21 @@ package enum PEMText {
         }
     }
 
+    /// Whether the first private key belongs to the first certificate.
+    package static func hasKeyOfCertificate(_ bytes: [UInt8]) -> Bool {
+        reading(bytes) { input in
+            guard let certificate = PEM_read_bio_X509(input, nil, noPassword, nil) else {
+                return false
+            }
+            defer { X509_free(certificate) }
+            return reading(bytes) { input in
+                let key = PEM_read_bio_PrivateKey(input, nil, noPassword, nil)
+                defer { EVP_PKEY_free(key) }
+                return key != nil && X509_check_private_key(certificate, key) == 1
+            }
+        }
+    }
+
     /// Keeps OpenSSL from prompting on the terminal.
     private static let noPassword:
         @convention(c) (UnsafeMutablePointer<CChar>?, Int32, Int32, UnsafeMutableRawPointer?) ->

@@ -30,6 +30,9 @@ struct TLSOptions: ParsableArguments {
             guard PEMText.hasPrivateKey(identity) else {
                 throw CtlError(.usage, "\(path) has no unencrypted private key in PEM form")
             }
+            guard PEMText.hasKeyOfCertificate(identity) else {
+                throw CtlError(.usage, "the key in \(path) is not that of its first certificate")
+            }
             tls.identity = identity
         }
         if let serverName {

@@ -204,5 +204,5 @@ class HTTPClientTests(harness.ClusterTest):
         own, other = self.cluster.certificate("own"), self.cluster.certificate("other")
         mixed = self.cluster.write("mixed.pem", own.chain.read_text() + other.key.read_text())
         for path, text in [(own.chain, "no unencrypted private key"), (own.key, "no certificate"),
-                           (mixed, "client certificate cannot be used")]:
+                           (mixed, "is not that of its first certificate")]:
             self.assert_ctl_fails(64, text, server.url, "whoami", "--ca-file", trusted.chain, "--cert-file", path)
