@@ -8,7 +8,7 @@ import Policy
 /// atomically.
 enum ReadyFile {
     static func write(_ path: String, _ report: NodeReport) throws(FileError) {
-        try FileBytes.replace(path, with: Array((report.json + "\n").utf8), mode: 0o644)
+        try FileBytes.replace(path, with: report.json + "\n".utf8, mode: 0o644)
     }
 }
 
@@ -33,10 +33,16 @@ struct NodeReport {
         listeners = node.listeners.map { ($0.name, $0.address.text) } + admin.listeners
     }
 
-    var json: String {
-        let addresses = listeners.map { $0.name.quotedForJSON + ": " + $0.address.quotedForJSON }
-        return "{\"pid\": \(pid), \"version\": \(version.quotedForJSON), "
-            + "\"poller\": \(poller.quotedForJSON), \"loops\": \(loops), \"node\": \(node), "
-            + "\"listeners\": {" + addresses.joined(separator: ", ") + "}}"
+    var json: [UInt8] {
+        var addresses = JSONObjectWriter()
+        for (name, address) in listeners { addresses.add(name, address) }
+        var object = JSONObjectWriter()
+        object.add("pid", number: pid)
+        object.add("version", version)
+        object.add("poller", poller)
+        object.add("loops", number: loops)
+        object.add("node", number: node)
+        object.add("listeners", object: addresses)
+        return object.bytes
     }
 }

@@ -33,7 +33,7 @@ struct PlatformEventTests {
     @Test("a client's text cannot break out of its JSON string")
     func json() {
         #expect(
-            event("a\"b\n").json(id: "x-1", node: NodeID(3))
+            String(decoding: event("a\"b\n").json(id: "x-1", node: NodeID(3)), as: UTF8.self)
                 == #"{"id":"x-1","type":"sessionExpired","time":7,"node":"3","tenant":"default","#
                 + #""clientID":"a\"b\u000a","user":"u"}"#)
     }

@@ -52,6 +52,13 @@ package struct PlatformEvent: Equatable, Sendable {
             self.text = text
             self.qos = qos
         }
+
+        var json: JSONObjectWriter {
+            var object = JSONObjectWriter()
+            object.add("filter", text)
+            object.add("qos", number: qos)
+            return object
+        }
     }
 
     /// What happened.
@@ -99,42 +106,43 @@ package struct PlatformEvent: Equatable, Sendable {
     }
 
     /// The event as one JSON object.
-    package func json(id: String, node: NodeID) -> String {
-        var text = "{\"id\":\"\(id)\",\"type\":\"\(type.rawValue)\",\"time\":\(milliseconds)"
-        text += ",\"node\":\"\(node.rawValue)\",\"tenant\":\"\(tenant.text)\""
-        text += ",\"clientID\":" + subject.clientID.quotedForJSON
-        text += ",\"user\":" + subject.user.quotedForJSON
-        if !subject.peer.isEmpty { text += ",\"address\":" + subject.peer.quotedForJSON }
-        if !subject.listener.isEmpty { text += ",\"listener\":" + subject.listener.quotedForJSON }
-        if let connection { text += ",\"connection\":\(connection)" }
-        return text + detailJSON + "}"
+    package func json(id: String, node: NodeID) -> [UInt8] {
+        var object = JSONObjectWriter()
+        object.add("id", id)
+        object.add("type", type.rawValue)
+        object.add("time", number: milliseconds)
+        object.add("node", String(node.rawValue))
+        object.add("tenant", tenant.text)
+        object.add("clientID", subject.clientID)
+        object.add("user", subject.user)
+        if !subject.peer.isEmpty { object.add("address", subject.peer) }
+        if !subject.listener.isEmpty { object.add("listener", subject.listener) }
+        object.add("connection", number: connection)
+        addDetail(to: &object)
+        return object.bytes
     }
 
-    private var detailJSON: String {
+    private func addDetail(to object: inout JSONObjectWriter) {
         switch detail {
         case .connected(let values):
-            return ",\"protocolVersion\":\(values.protocolVersion)"
-                + ",\"keepAlive\":\(values.keepAlive),\"cleanStart\":\(values.cleanStart)"
-                + ",\"sessionPresent\":\(values.sessionPresent)"
+            object.add("protocolVersion", number: values.protocolVersion)
+            object.add("keepAlive", number: values.keepAlive)
+            object.add("cleanStart", flag: values.cleanStart)
+            object.add("sessionPresent", flag: values.sessionPresent)
         case .disconnected(let reason, let detail):
-            return ",\"reason\":\"\(reason)\"" + Self.member("detail", detail)
+            object.add("reason", reason)
+            object.add("detail", detail)
         case .subscribed(let filters), .unsubscribed(let filters):
-            let items = filters.map { filter -> String in
-                let qos = filter.qos.map { ",\"qos\":\($0)" } ?? ""
-                return "{\"filter\":\(filter.text.quotedForJSON)\(qos)}"
-            }
-            return ",\"filters\":[" + items.joined(separator: ",") + "]"
-        case .sessionExpired: return ""
+            object.add("filters", objects: filters.map(\.json))
+        case .sessionExpired: break
         case .messageDropped(let drop):
-            let role = drop.isOfSubscriber ? "subscriber" : "publisher"
-            return ",\"reason\":\"\(drop.reason.name)\",\"count\":\(drop.count)"
-                + Self.member("role", subject.clientID.isEmpty ? nil : role)
-                + Self.member("topic", drop.topic)
+            object.add("reason", drop.reason.name)
+            object.add("count", number: drop.count)
+            if !subject.clientID.isEmpty {
+                object.add("role", drop.isOfSubscriber ? "subscriber" : "publisher")
+            }
+            object.add("topic", drop.topic)
         }
-    }
-
-    private static func member(_ name: String, _ value: String?) -> String {
-        value.map { ",\"\(name)\":" + $0.quotedForJSON } ?? ""
     }
 }
 
@@ -162,7 +170,7 @@ package struct EncodedPlatformEvent: Equatable, Sendable {
         type = event.type
         tenant = event.tenant
         clientID = event.subject.clientID
-        json = Array(event.json(id: id, node: node).utf8)
+        json = event.json(id: id, node: node)
     }
 
     /// The approximate memory that the event takes in a queue.
