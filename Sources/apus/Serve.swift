@@ -53,12 +53,13 @@ enum Serve {
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
         options.sinks = [eventLog(configuration.log, log)]
-        let webhooks = try webhooks(configuration, options.platformEvents, log)
+        let adminGateway = AdminGateway(configuration: access.store)
+        options.adminGateway = adminGateway
+        let metrics = try WebhookMetrics(in: adminGateway.serviceMetrics)
+        let webhooks = try webhooks(configuration, options.platformEvents, metrics, log)
         defer { webhooks.stop() }
         // Start the HTTP listeners early, because a node may wait a long time for the rest of its
         // cluster.
-        let adminGateway = AdminGateway(configuration: access.store)
-        options.adminGateway = adminGateway
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
             try AdminPorts(
                 configuration, adminGateway: adminGateway, keys: keys, certificates: certificates,
@@ -165,11 +166,13 @@ enum Serve {
     }
 
     private static func webhooks(
-        _ configuration: Configuration, _ hub: PlatformEventHub, _ log: ProcessLog
+        _ configuration: Configuration, _ hub: PlatformEventHub, _ metrics: WebhookMetrics,
+        _ log: ProcessLog
     ) throws -> Webhooks {
         try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
             try Webhooks(
-                configuration.webhooks, hub: hub, clock: { Clocks.boot }, wallTime: { Clocks.wall },
+                configuration.webhooks, hub: hub, metrics: metrics, clock: { Clocks.boot },
+                wallTime: { Clocks.wall },
                 log: { log.write($0, $1) })
         }
     }

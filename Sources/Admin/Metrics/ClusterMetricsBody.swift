@@ -6,6 +6,9 @@ import Policy
 
 /// The response of `GET /api/v1/cluster/metrics`.
 struct ClusterMetricsBody: Encodable {
+    /// The metrics in `Part.values`, by name.
+    private typealias Names = [String: MetricID]
+
     private struct Histogram: Encodable {
         let count: UInt64
         let sum: Double
@@ -20,10 +23,8 @@ struct ClusterMetricsBody: Encodable {
         var drops: [String: UInt64] = [:]
         var latency: [String: Histogram] = [:]
 
-        init(_ metrics: NodeMetrics, value: (MetricID) -> UInt64) {
-            for row in MetricTable.rows where row.family.labels.isEmpty {
-                values[row.family.name] = value(row.metric)
-            }
+        init(_ metrics: NodeMetrics, _ names: Names, value: (MetricID) -> UInt64) {
+            values = names.mapValues(value)
             for (number, count) in metrics.loops.flatMap(\.tenants).flatMap(\.drops) {
                 if let reason = DropReason(rawValue: number) {
                     drops[reason.name, default: 0] &+= count
@@ -44,24 +45,29 @@ struct ClusterMetricsBody: Encodable {
     private var silent: [UInt64] = []
 
     /// `metrics` has an element for each member, which is nil if the node did not respond.
-    init(members: [AdminNode], metrics: [NodeMetrics?]) {
-        total = Self.total(of: metrics.compactMap { $0 })
+    init(members: [AdminNode], metrics: [NodeMetrics?], services: ServiceMetricRegistry) {
+        var names = Names()
+        for row in MetricTable.rows where row.family.labels.isEmpty {
+            names[row.family.name] = row.metric
+        }
+        for (slot, reading) in services.slots { names[reading.metric.name] = MetricID(slot) }
+        total = Self.total(of: metrics.compactMap { $0 }, names)
         for (member, metrics) in zip(members, metrics) {
             guard let metrics else {
                 silent.append(member.node.rawValue)
                 continue
             }
-            var part = Part(metrics) { metrics[$0] }
+            var part = Part(metrics, names) { metrics[$0] }
             part.node = member.node.rawValue
             part.epoch = member.epoch.rawValue
             nodes.append(part)
         }
     }
 
-    private static func total(of nodes: [NodeMetrics]) -> Part {
+    private static func total(of nodes: [NodeMetrics], _ names: Names) -> Part {
         let all = NodeMetrics(loops: nodes.flatMap(\.loops))
         let replicas = all.replicas
-        return Part(all) { metric in
+        return Part(all, names) { metric in
             if MetricTable.replicated.contains(metric) {
                 return replicas.reduce(0) { $0 &+ $1[metric] }
             }

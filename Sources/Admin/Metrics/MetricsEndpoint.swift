@@ -24,6 +24,7 @@ enum MetricsEndpoint {
         var page = MetricsPage()
         page.addProcess(request.admin, silentLoops: silent, connections: node[.connectionsOpen])
         page.addLoops(node)
+        page.addServices(request.client.adminGateway.serviceMetrics)
         page.addListeners(node)
         page.addRanges(node)
         page.addTenants(request.admin.tenantLabels.limit(node.tenants))
@@ -39,7 +40,8 @@ enum MetricsEndpoint {
         let metrics = try await client.map(members) { member throws(Problem) in
             member.isReachable ? try await collect(from: member.node, client) : nil
         }
-        return .json(ClusterMetricsBody(members: members, metrics: metrics))
+        let services = client.adminGateway.serviceMetrics
+        return .json(ClusterMetricsBody(members: members, metrics: metrics, services: services))
     }
 
     /// Returns nil unless every loop of the node responds, because a partial sum would look like a

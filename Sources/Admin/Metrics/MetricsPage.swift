@@ -49,6 +49,12 @@ struct MetricsPage {
         for id in LatencyID.allCases { add(id.family, histogram: node[latency: id]) }
     }
 
+    mutating func addServices(_ registry: ServiceMetricRegistry) {
+        for reading in registry.readings {
+            add(MetricFamily(reading.metric), reading.samples.map { ($0.labels, $0.value) })
+        }
+    }
+
     mutating func addListeners(_ node: NodeMetrics) {
         let listeners = node.listeners
         add(.listenerConnections, listeners.map { ([$0.name], $0.connections) })

@@ -58,6 +58,8 @@ package final class AdminGateway: Sendable {
     }
 
     private let table: Guarded<Table>
+    /// The metrics of the node's services.
+    package let serviceMetrics = ServiceMetricRegistry(reservedNames: MetricFamily.builtInNames)
 
     /// This node's view of the replicated configuration.
     package var configuration: ConfigurationStore { table.withLock { $0.configuration } }

@@ -128,7 +128,7 @@ extension WorkerShell {
     }
 
     func fill(_ snapshot: inout MetricsSnapshot) {
-        if loop.worker == WorkerIndex(0) { fillPlatformEvents(&snapshot) }
+        if loop.worker == WorkerIndex(0) { fillNodeCounters(&snapshot) }
         let counters = loop.counters
         snapshot[.turns] = counters.turns
         snapshot[.turnNanosecondsAverage] = counters.turnAverage
@@ -153,14 +153,13 @@ extension WorkerShell {
     }
 
     /// These counters belong to the node, so only one loop reports them.
-    private func fillPlatformEvents(_ snapshot: inout MetricsSnapshot) {
+    private func fillNodeCounters(_ snapshot: inout MetricsSnapshot) {
         let counters = options.platformEvents.counters
         snapshot[.topicEventsPublished] = counters[.topicPublished]
         snapshot[.topicEventsDiscarded] = counters[.topicDiscarded]
-        snapshot[.webhookEventsDelivered] = counters[.webhookDelivered]
-        snapshot[.webhookEventsDiscarded] = counters[.webhookDiscarded]
-        snapshot[.webhookEventsQueued] = counters[.webhookQueued]
-        snapshot[.webhookRequestsFailed] = counters[.webhookFailedRequests]
+        for (slot, reading) in options.adminGateway?.serviceMetrics.slots ?? [:] {
+            snapshot[MetricID(slot)] = reading.value
+        }
     }
 
     private func fillMemory(_ snapshot: inout MetricsSnapshot) {

@@ -64,7 +64,7 @@ final class WebhookEndpoint: Sendable {
     func close(because reason: String) {
         let count = state.withLock { state in
             let remaining = state.queue.count + state.inFlight
-            settle(remaining, as: .webhookDiscarded, &state)
+            settle(remaining, isDelivered: false, &state)
             (state.queue, state.inFlight, state.isClosed) = (WebhookQueue(), 0, true)
             return state.unloggedDiscards
         }
@@ -76,21 +76,21 @@ final class WebhookEndpoint: Sendable {
             let tenants = state.settings.tenants
             let wanted = tenants.isEmpty ? events : events.filter { tenants.contains($0.tenant) }
             guard !state.isClosed, !wanted.isEmpty else { return false }
-            environment.counters.add(wanted.count, to: .webhookQueued)
+            environment.metrics.queued.add(wanted.count)
             let discarded = state.queue.append(wanted, bytesMax: state.settings.options.queueBytes)
-            settle(discarded, as: .webhookDiscarded, &state)
+            settle(discarded, isDelivered: false, &state)
             defer { state.isRunning = true }
             return !state.isRunning
         }
         if starts { BackgroundTasks.start { [self] in await run() } }
     }
 
-    private func settle(
-        _ count: Int, as outcome: PlatformEventCounters.Counter, _ state: inout State
-    ) {
-        environment.counters.add(count, to: outcome)
-        environment.counters.add(-count, to: .webhookQueued)
-        if outcome == .webhookDiscarded { state.unloggedDiscards += count }
+    /// Counts events that have left the queue for good.
+    private func settle(_ count: Int, isDelivered: Bool, _ state: inout State) {
+        let metrics = environment.metrics
+        (isDelivered ? metrics.delivered : metrics.discarded).add(count)
+        metrics.queued.add(-count)
+        if !isDelivered { state.unloggedDiscards += count }
     }
 
     private func run() async {
@@ -136,7 +136,7 @@ final class WebhookEndpoint: Sendable {
         while true {
             let attempt = await post(body, id: id)
             if case .delivered = attempt { return attempt }
-            environment.counters.add(1, to: .webhookFailedRequests)
+            environment.metrics.failedRequests.add(1)
             let (retryTime, wasHurried) = state.withLock {
                 ($0.settings.options.retryTime, $0.isHurried)
             }
@@ -174,8 +174,7 @@ final class WebhookEndpoint: Sendable {
             }
         let (hasRecovered, hasDiscards) = state.withLock { state in
             guard !state.isClosed else { return (false, false) }
-            settle(
-                state.inFlight, as: reason == nil ? .webhookDelivered : .webhookDiscarded, &state)
+            settle(state.inFlight, isDelivered: reason == nil, &state)
             state.inFlight = 0
             defer { if reason == nil { state.isFailing = false } }
             return (state.isFailing && reason == nil, state.unloggedDiscards > 0)

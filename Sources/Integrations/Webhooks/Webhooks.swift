@@ -10,7 +10,7 @@ package final class Webhooks: Sendable {
 
     /// What the endpoints need from the process.
     struct Environment: Sendable {
-        let counters: PlatformEventCounters
+        let metrics: WebhookMetrics
         let clock: @Sendable () -> Instant
         let wallTime: @Sendable () -> WallTime
         let log: @Sendable (EventLevel, String) -> Void
@@ -21,13 +21,12 @@ package final class Webhooks: Sendable {
     private let endpoints = Guarded<[String: WebhookEndpoint]>([:])
 
     package init(
-        _ options: WebhookConfiguration, hub: PlatformEventHub,
+        _ options: WebhookConfiguration, hub: PlatformEventHub, metrics: WebhookMetrics,
         clock: @escaping @Sendable () -> Instant, wallTime: @escaping @Sendable () -> WallTime,
         log: @escaping @Sendable (EventLevel, String) -> Void
     ) throws(PolicyFileError) {
         self.hub = hub
-        environment = Environment(
-            counters: hub.counters, clock: clock, wallTime: wallTime, log: log)
+        environment = Environment(metrics: metrics, clock: clock, wallTime: wallTime, log: log)
         try reload(options)
     }
 

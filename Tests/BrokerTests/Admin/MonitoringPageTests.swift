@@ -8,6 +8,10 @@ import Testing
 struct MonitoringPageTests {
     private static let marker = "<!-- `make docs` generates the rest of this page. -->\n"
 
+    /// The metrics that services register, by heading. This target does not depend on the modules
+    /// of services, so its folder has a symbolic link to each file that declares some.
+    private static let services = ["Event delivery": WebhookMetrics.all]
+
     private static func table(_ title: String, _ head: [String], _ rows: [[String]]) -> String {
         let lines = ([head, head.map { _ in "---" }] + rows).map {
             "| " + $0.joined(separator: " | ") + " |\n"
@@ -21,7 +25,8 @@ struct MonitoringPageTests {
 
     private static var reference: String {
         var text = "\n## Metrics\n"
-        for (title, families) in MetricFamily.sections {
+        for (title, builtIn) in MetricFamily.sections {
+            let families = builtIn + services[title, default: []].map(MetricFamily.init)
             let rows = families.map { family -> [String] in
                 ["`apus_\(family.name)`", family.kind.rawValue, code(family.labels), family.help]
             }

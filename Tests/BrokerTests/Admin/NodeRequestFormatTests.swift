@@ -220,9 +220,9 @@ struct NodeRequestFormatTests {
 
     @Test("each metric has one descriptor and a unique name")
     func metricTable() {
-        #expect(
-            MetricTable.rows.map(\.metric).sorted { $0.rawValue < $1.rawValue } == MetricID.allCases
-        )
+        let described =
+            MetricTable.rows.map(\.metric) + ServiceMetric.Slot.allCases.map(MetricID.init)
+        #expect(described.sorted { $0.rawValue < $1.rawValue } == MetricID.allCases)
         let metrics = MetricTable.rows.filter { $0.kind != .memory }
         #expect(Set(metrics.map(\.name)).count == metrics.count)
         let owners = MetricTable.memoryRows

@@ -27,9 +27,10 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case memoryBlocksUsed, memoryBlocksKept, memoryReceiveBuffers
     // The cluster.
     case toleratedFailures
-    // Events for MQTT topics and webhooks.
+    // Events for MQTT topics.
     case topicEventsPublished, topicEventsDiscarded
-    case webhookEventsDelivered, webhookEventsDiscarded, webhookEventsQueued, webhookRequestsFailed
+    // See `ServiceMetric.Slot`. The services describe these, so `MetricTable` has no rows for them.
+    case serviceSlot1, serviceSlot2, serviceSlot3, serviceSlot4
     // Nodes and links. New cases go at the end, because raw values travel between nodes.
     case nodes, nodesUnreachable, snapshotsSent, snapshotsInstalled
     case linkBytesIn, linkBytesOut, linkBytesResent, linkBlocksDropped, linksOpened
@@ -78,7 +79,7 @@ package struct MetricDescriptor: Sendable {
     }
 }
 
-/// The descriptors of all metrics, one each. A test checks the table against the enum.
+/// The descriptors of the loops' metrics, one each. A test checks the table against the enum.
 package enum MetricTable {
     package static let rows: [MetricDescriptor] = sections.flatMap(\.rows) + memoryRows
 
@@ -304,18 +305,6 @@ package enum MetricTable {
         MetricDescriptor(
             .topicEventsDiscarded, "topic_events_discarded", .counter,
             "Events that did not reach every subscriber below $SYS/events."),
-        MetricDescriptor(
-            .webhookEventsDelivered, "webhook_events_delivered", .counter,
-            "Events that a webhook accepted, counted once for each URL."),
-        MetricDescriptor(
-            .webhookEventsDiscarded, "webhook_events_discarded", .counter,
-            "Events for a webhook that were rejected, timed out or did not fit its queue."),
-        MetricDescriptor(
-            .webhookEventsQueued, "webhook_events_queued", .gauge,
-            "Events that wait for a webhook."),
-        MetricDescriptor(
-            .webhookRequestsFailed, "webhook_requests_failed", .counter,
-            "Webhook requests without a 2xx response."),
     ]
 
     private static let loopRows = [

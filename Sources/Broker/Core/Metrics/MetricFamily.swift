@@ -1,3 +1,5 @@
+import Policy
+
 /// The latencies that a node measures. The raw value is the index in `MetricsSnapshot.latency`.
 package enum LatencyID: UInt8, CaseIterable, Sendable {
     case puback, connect, delivery, fsync, raftCommit, loopTurn
@@ -21,7 +23,7 @@ package enum LatencyID: UInt8, CaseIterable, Sendable {
 }
 
 /// A metric as `/metrics` presents it. Those that are one number for each loop have a row in
-/// `MetricTable`; the others are listed here.
+/// `MetricTable`, and services register their own. The others are listed here.
 package struct MetricFamily: Sendable {
     /// The Prometheus metric type.
     package enum Kind: String, Sendable {
@@ -41,7 +43,21 @@ package struct MetricFamily: Sendable {
         self.help = help
     }
 
-    /// Every metric, under the headings of Docs/MONITORING.md.
+    package init(_ metric: ServiceMetric) {
+        switch metric.kind {
+        case .counter: self.init(metric.name, .counter, metric.labels, metric.help)
+        case .gauge: self.init(metric.name, .gauge, metric.labels, metric.help)
+        }
+    }
+
+    /// The names of all series of the built-in metrics, which no service may use.
+    static let builtInNames = Set(
+        sections.flatMap(\.families).flatMap { family in
+            let suffixes = family.kind == .histogram ? ["", "_bucket", "_sum", "_count"] : [""]
+            return suffixes.map { family.name + $0 }
+        })
+
+    /// Every built-in metric, under the headings of Docs/MONITORING.md.
     package static let sections: [(title: String, families: [MetricFamily])] =
         [("Latency", LatencyID.allCases.map(\.family))]
         + MetricTable.sections.map { ($0.title, $0.rows.map(\.family)) } + [

@@ -84,19 +84,17 @@ package final class PlatformEventHub: Sendable {
     }
 }
 
-/// The node's counts of sent and discarded platform events. Shared by all threads.
+/// The node's counts of the platform events for MQTT topics. Shared by all threads.
 package final class PlatformEventCounters: Sendable {
-    /// What is counted. An event counts once for each webhook URL.
+    /// What is counted.
     package enum Counter: Int, CaseIterable {
         case topicPublished, topicDiscarded
-        case webhookDelivered, webhookDiscarded, webhookQueued, webhookFailedRequests
     }
 
     private let cells = AtomicCells(count: Counter.allCases.count)
 
     package init() {}
 
-    /// `amount` may be negative.
     package func add(_ amount: Int, to counter: Counter) {
         _ = cells.add(counter.rawValue, UInt64(truncatingIfNeeded: amount))
     }

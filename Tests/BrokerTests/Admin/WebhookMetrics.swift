@@ -1,0 +1,1 @@
+../../../Sources/Integrations/Webhooks/WebhookMetrics.swift
