@@ -1,6 +1,5 @@
 import Base
 import Broker
-import EventLoops
 import FoundationEssentials
 import Glibc
 import Policy
@@ -37,29 +36,14 @@ struct NodeThread {
         let (configuration, warnings) = try EmbeddedOptions.load(embedded)
         let log = EmbeddedLog(level: EventLevel(configuration.log.level), output: embedded.log)
         defer { log.close() }
-        let access = try attempt {
-            try AccessControl(configuration, wallTime: { Self.wallTime }) { SecureRandom.bytes($0) }
-        }
-        defer { access.stop() }
-        let certificates = try attempt { try CertificateStore(configuration.listeners) }
-        for warning in warnings + access.warnings + certificates.warnings {
+        let assembly = try attempt { try NodeAssembly(configuration, environment(log)) }
+        defer { assembly.stop() }
+        for warning in warnings + assembly.access.warnings + assembly.certificates.warnings {
             log.write(.warning, warning)
         }
-        var options = NodeOptions(
-            configuration, access: access, certificates: certificates,
-            random: SecureRandom.uint64())
-        options.notice = { log.write(.notice, $0) }
-        options.sinks = [
-            LogEventSink(
-                atLeast: EventLevel(configuration.log.events), clock: { EventLoop.clock },
-                write: { log.write($0.level, $0.text) })
-        ]
-        addExtensions(to: &options, access)
-        handleMembership(&options)
-        let gateway = AdminGateway(configuration: access.store)
-        options.adminGateway = gateway
-        lifetime.prepare(gateway)
-        let node = try startNode(&options, configuration)
+        addExtensions(to: &assembly.options, assembly.access)
+        lifetime.prepare(assembly.adminGateway)
+        let node = try startNode(assembly, configuration)
         lifetime.run(node.handle, drainTimeout: configuration.shutdown.drainTimeout)
         let addresses = node.listeners.map { ($0.name, $0.address.text) }
         for (name, address) in addresses { log.write(.notice, "listener \(name): \(address)") }
@@ -79,23 +63,30 @@ struct NodeThread {
         options.sinks += embedded.eventSinks
     }
 
+    private func environment(_ log: EmbeddedLog) -> NodeEnvironment {
+        NodeEnvironment(
+            wallTime: { Self.wallTime }, log: { log.write($0, $1) },
+            logEvent: { log.write($0.level, $0.text) }, membershipChanged: { handle($0) })
+    }
+
     /// Stops the node where `apus serve` would restart or exit its process.
-    private func handleMembership(_ options: inout NodeOptions) {
-        options.nodeWasFenced = { lifetime.end(.restartRequired, isGraceful: false) }
-        options.hasRecovered = options.nodeWasFenced
-        options.hasLeft = { lifetime.end(.removed, isGraceful: true) }
-        options.isRemoved = { lifetime.end(.removed, isGraceful: false) }
+    private func handle(_ change: NodeEnvironment.MembershipChange) {
+        switch change {
+        case .fenced, .recovered: lifetime.end(.restartRequired, isGraceful: false)
+        case .left: lifetime.end(.removed, isGraceful: true)
+        case .removed: lifetime.end(.removed, isGraceful: false)
+        }
     }
 
     private func startNode(
-        _ options: inout NodeOptions, _ configuration: Configuration
+        _ assembly: NodeAssembly, _ configuration: Configuration
     ) throws(ApusNode.Failure) -> Node {
-        let notice = options.notice
+        let notice = assembly.options.notice
         let location = try attempt {
             try NodeLocator(configuration).wait(notice: notice) { lifetime.reason != nil }
         }
         do throws(NodeStartError) {
-            return try options.start(
+            return try assembly.startNode(
                 at: location, process: getpid(), splitPolicy: embedded.splitPolicy)
         } catch {
             switch lifetime.reason {

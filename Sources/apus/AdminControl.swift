@@ -14,10 +14,8 @@ final class AdminControl: Sendable {
     private struct Reloads {
         /// The requests for the next reload. At most `AdminLimits.requestsMax`.
         var waiting: [Completion] = []
-        /// The requests that the current reload will answer, and its results so far.
+        /// The requests that the current reload will answer.
         var running: [Completion] = []
-        var reloaded: [String] = []
-        var failures: [String] = []
     }
 
     private let log: ProcessLog
@@ -85,23 +83,15 @@ final class AdminControl: Sendable {
 
     func beginReload() { reloads.withLock { $0 = Reloads(running: $0.waiting) } }
 
-    /// Collects the results of the current reload from its events.
-    func note(_ event: NodeEvent) {
-        reloads.withLock { reloads in
-            if case .reloaded(let subject) = event { reloads.reloaded.append(subject) }
-            if case .reloadFailed(let subject, let reason) = event {
-                reloads.failures.append("\(subject): \(reason)")
-            }
+    /// Responds to the requests of the current reload. `results` are its events.
+    func endReload(_ results: [NodeEvent]) {
+        var (reloaded, failures) = ([String](), [String]())
+        for case .reloaded(let subject) in results { reloaded.append(subject) }
+        for case .reloadFailed(let subject, let reason) in results {
+            failures.append("\(subject): \(reason)")
         }
-    }
-
-    func endReload() {
-        let ended = reloads.withLock { reloads in
-            defer { reloads = Reloads(waiting: reloads.waiting) }
-            return reloads
-        }
-        for completion in ended.running {
-            completion(.finished(reloaded: ended.reloaded, failures: ended.failures))
+        for completion in reloads.withLock({ exchange(&$0.running, with: []) }) {
+            completion(.finished(reloaded: reloaded, failures: failures))
         }
     }
 }

@@ -4,48 +4,61 @@ import Broker
 import Policy
 
 /// The HTTP listeners of a node. They all share the same API keys.
-final class AdminPorts {
-    private let state: AdminState
+final class AdminPorts: NodeService {
+    let reloadSubject = "API keys"
     let control: AdminControl
+    /// Warnings about the key file as it was at startup.
+    let warnings: [String]
+    /// The name and bound address of each listener, in configuration order.
+    private(set) var listeners: [(name: String, address: String)] = []
+    private let configuration: Configuration
+    private let state: AdminState
+    private let adminGateway: AdminGateway
     private let certificates: CertificateStore
     private let log: ProcessLog
     private var servers: [AdminServer] = []
-    /// The name and bound address of each listener, in configuration order.
-    private(set) var listeners: [(name: String, address: String)] = []
 
-    /// The caller reads `keys` beforehand, so that an invalid key file aborts startup before any
-    /// port opens.
     init(
-        _ configuration: Configuration, adminGateway: AdminGateway, keys: APIKeyTable,
-        certificates: CertificateStore, log: ProcessLog, sinks: [any EventSink]
-    ) throws(AdminError) {
-        self.certificates = certificates
+        _ configuration: Configuration, _ assembly: NodeAssembly, _ log: ProcessLog
+    ) throws(NodeStartError) {
+        let keys = try NodeStartError.inConfiguration {
+            try APIKeyTable.read(configuration.admin.apiKeyFile)
+        }
+        warnings = keys.warnings.messages
+        self.configuration = configuration
+        adminGateway = assembly.adminGateway
+        certificates = assembly.certificates
         self.log = log
-        control = AdminControl(configuration.log, log: log, sinks: sinks)
+        control = AdminControl(configuration.log, log: log, sinks: assembly.options.sinks)
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
             certificates: certificates.contexts)
+    }
+
+    func start() throws(NodeStartError) {
         for listener in configuration.listeners where listener.kind == .http {
             var options = AdminOptions(address: listener.address)
             options.proxyProtocol = listener.proxyProtocol
             options.trustedNetworks = listener.trustedNetworks
             options.servesBifroMQ = configuration.admin.servesBifroMQ
             options.tls = certificates.context(of: listener.name)
-            options.logRefusal = { log.write(.notice, $0) }
+            options.logRefusal = { [log] in log.write(.notice, $0) }
             do throws(AdminError) {
                 let server = try AdminServer(options, adminGateway: adminGateway, state: state)
                 servers.append(server)
                 listeners.append((listener.name, server.address))
             } catch {
                 stop()
-                throw error
+                throw NodeStartError(isInConfiguration: false, description: "\(error)")
             }
         }
     }
 
+    func nodeStarted(_ node: NodeHandle) { control.nodeStarted(node) }
+
     /// Reloads the key file. If it is invalid, the old keys stay in effect.
-    func reload(_ configuration: Configuration) throws(PolicyFileError) {
+    func reload(_ configuration: Configuration) throws -> ServiceReload {
         for listener in configuration.listeners
         where listener.kind == .http
             && listener.usesTLS != (certificates.context(of: listener.name) != nil)
@@ -56,6 +69,7 @@ final class AdminPorts {
         state.reload(
             keys: try APIKeyTable.read(configuration.admin.apiKeyFile),
             bodyBytesMax: configuration.admin.bodyBytesMax)
+        return .applied
     }
 
     func stop() {

@@ -6,7 +6,6 @@ import EventLoops
 import FoundationEssentials
 import Glibc
 import Integrations
-import KV
 import Policy
 
 /// The exit codes of `apus serve`. An invalid command line exits with 64.
@@ -26,7 +25,7 @@ enum ServeExit {
     static let stuck = ExitCode(3)
 }
 
-/// Assembles a node and runs it until it is asked to stop.
+/// Runs a node with its services until it is asked to stop.
 enum Serve {
     /// `reload` reads all option sources again. It is called on SIGHUP.
     static func run(
@@ -40,149 +39,111 @@ enum Serve {
         let log = ProcessLog(configuration.log)
         defer { log.flush() }
         let descriptorLimit = DescriptorLimit.raise()
-        let access = try accessControl(configuration, log)
-        defer { access.stop() }
-        let certificates = try attempt(log, ServeExit.configuration) { () throws(TLSError) in
-            try CertificateStore(configuration.listeners)
+        let assembly = try attempt(log) { () throws(NodeStartError) in
+            try NodeAssembly(configuration, environment(configuration, log))
         }
-        let keys = try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
-            try APIKeyTable.read(configuration.admin.apiKeyFile)
-        }
-        for warning in access.warnings + keys.warnings.messages { log.write(.warning, warning) }
-        var options = NodeOptions(
-            configuration, access: access, certificates: certificates,
-            random: SecureRandom.uint64())
-        options.sinks = [eventLog(configuration.log, log)]
-        let adminGateway = AdminGateway(configuration: access.store)
-        options.adminGateway = adminGateway
-        let metrics = try WebhookMetrics(in: adminGateway.serviceMetrics)
-        let webhooks = try webhooks(configuration, options.platformEvents, metrics, log)
-        defer { webhooks.stop() }
-        // Start the HTTP listeners early, because a node may wait a long time for the rest of its
-        // cluster.
-        let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
-            try AdminPorts(
-                configuration, adminGateway: adminGateway, keys: keys, certificates: certificates,
-                log: log, sinks: options.sinks)
-        }
-        defer { admin.stop() }
-        options.notice = { text in
-            log.write(.notice, text)
-            adminGateway.note(obstacle: text)
+        defer { assembly.stop() }
+        let admin = try attempt(log) { () throws(NodeStartError) in
+            try startServices(assembly, configuration, log)
         }
         let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: getpid())
-        let startWatch = StartWatch(log, systemd) { adminGateway.obstacle }
-        let node = try start(&options, configuration, log)
+        let startWatch = StartWatch(log, systemd) { [gateway = assembly.adminGateway] in
+            gateway.obstacle
+        }
+        let node = try attempt(log) { () throws(NodeStartError) in
+            try startNode(assembly, configuration, log)
+        }
         startWatch.end()
-        let report = NodeReport(node, options, admin)
+        let report = NodeReport(node, assembly.options, admin)
         StartLines.write(
-            log, configuration, report, certificates.warnings, node.pollerReason, descriptorLimit)
-        ServeControl(
-            written, node.handle, access, admin, certificates, log, systemd, options.sinks,
-            webhooks,
-            reload
-        ).start()
-        if let readyFile { try tell(readyFile, report, node, log) }
+            log, configuration, report, assembly.certificates.warnings, node.pollerReason,
+            descriptorLimit)
+        ServeControl(written, node.handle, assembly, admin.control, log, systemd, reload).start()
+        if let readyFile { try write(readyFile, report, node, log) }
         systemd.ready()
         node.join()
         log.write(.notice, "stopped")
     }
 
-    /// Waits as long as necessary for DNS names and other nodes, then starts the loops.
-    private static func start(
-        _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
-    ) throws -> Node {
-        let notice = options.notice
-        let location = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
-            // Check the cluster key file first, so that an invalid one aborts startup before any
-            // waiting.
-            _ = try NodeOptions.links(configuration)
-            return try NodeAddress.locate(configuration, log, notice: notice)
-        }
-        handleMembership(&options, configuration, log)
-        do throws(NodeStartError) {
-            return try options.start(at: location, process: getpid())
-        } catch {
-            log.write(.error, "\(error)")
-            throw error.isInConfiguration ? ServeExit.configuration : ServeExit.machine
-        }
+    /// Creates and starts the services. The HTTP listeners open before the node, which may wait a
+    /// long time for the rest of its cluster.
+    private static func startServices(
+        _ assembly: NodeAssembly, _ configuration: Configuration, _ log: ProcessLog
+    ) throws(NodeStartError) -> AdminPorts {
+        let admin = try AdminPorts(configuration, assembly, log)
+        for warning in assembly.access.warnings + admin.warnings { log.write(.warning, warning) }
+        let webhooks = try WebhookService(configuration, assembly)
+        try assembly.startServices([admin, webhooks])
+        return admin
     }
 
-    /// Sets how the process reacts when the node is fenced, recovered or removed.
-    private static func handleMembership(
-        _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
-    ) {
-        options.nodeWasFenced = {
-            SelfRestart.begin(log, "the other nodes have declared this node dead")
-        }
-        options.hasRecovered = { SelfRestart.begin(log, "range recovery has finished") }
-        options.restartAfterDamage = { SelfRestart.begin(log, $0) }
-        options.hasLeft = {
-            log.write(.notice, "other nodes have taken over; this node is leaving the cluster")
-            _ = kill(getpid(), SIGTERM)
-        }
-        options.isRemoved = { Removal.end(configuration.dataDirectory, log) }
-    }
-
-    private static func accessControl(
+    private static func environment(
         _ configuration: Configuration, _ log: ProcessLog
-    ) throws -> AccessControl {
+    ) -> NodeEnvironment {
+        var environment = NodeEnvironment(
+            wallTime: { Clocks.wall }, log: { log.write($0, $1) },
+            logEvent: { log.write($0.level, $0.text, fields: $0.record.logFields) },
+            membershipChanged: { handle($0, configuration.dataDirectory, log) })
         let loader = ExternalAccessLoader(
             .init(
                 wallTime: { Clocks.wall }, now: { Clocks.boot },
                 warn: { log.write(.warning, $0.escapedForLog) }))
-        return try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
-            try AccessControl(
-                configuration, external: { loader.load($0) }, wallTime: { Clocks.wall },
-                random: { SecureRandom.bytes($0) })
+        environment.externalAccess = { loader.load($0) }
+        environment.restartAfterDamage = { SelfRestart.begin(log, $0) }
+        return environment
+    }
+
+    private static func handle(
+        _ change: NodeEnvironment.MembershipChange, _ dataDirectory: String, _ log: ProcessLog
+    ) {
+        switch change {
+        case .fenced: SelfRestart.begin(log, "the other nodes have declared this node dead")
+        case .recovered: SelfRestart.begin(log, "range recovery has finished")
+        case .left:
+            log.write(.notice, "other nodes have taken over; this node is leaving the cluster")
+            _ = kill(getpid(), SIGTERM)
+        case .removed: Removal.end(dataDirectory, log)
         }
+    }
+
+    /// Waits as long as necessary for DNS names and other nodes, then starts the loops.
+    private static func startNode(
+        _ assembly: NodeAssembly, _ configuration: Configuration, _ log: ProcessLog
+    ) throws(NodeStartError) -> Node {
+        let location = try NodeStartError.inConfiguration {
+            // Check the cluster key file first, so that an invalid one aborts startup before any
+            // waiting.
+            _ = try NodeOptions.links(configuration)
+            return try NodeAddress.locate(configuration, log, notice: assembly.options.notice)
+        }
+        return try assembly.startNode(at: location, process: getpid())
     }
 
     /// Writes the ready file. If that fails, stops the node, because the parent process would never
     /// learn that it is ready.
-    private static func tell(
+    private static func write(
         _ readyFile: String, _ report: NodeReport, _ node: Node, _ log: ProcessLog
     ) throws {
         do {
-            try attempt(log, ServeExit.machine) { () throws(FileError) in
-                try ReadyFile.write(readyFile, report)
-            }
+            try ReadyFile.write(readyFile, report)
         } catch {
+            log.write(.error, "\(error)")
             node.handle.stop()
             node.join()
-            throw error
+            throw ServeExit.machine
         }
     }
 
-    private static func attempt<R, Failure: Error>(
-        _ log: ProcessLog, _ code: ExitCode, _ body: () throws(Failure) -> R
-    ) throws -> R {
+    /// Logs a failure of `body`, and throws its exit code.
+    private static func attempt<Value>(
+        _ log: ProcessLog, _ body: () throws(NodeStartError) -> Value
+    ) throws -> Value {
         do {
             return try body()
         } catch {
             log.write(.error, "\(error)")
-            throw code
+            throw error.isInConfiguration ? ServeExit.configuration : ServeExit.machine
         }
-    }
-
-    private static func webhooks(
-        _ configuration: Configuration, _ hub: PlatformEventHub, _ metrics: WebhookMetrics,
-        _ log: ProcessLog
-    ) throws -> Webhooks {
-        try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
-            try Webhooks(
-                configuration.webhooks, hub: hub, metrics: metrics, clock: { Clocks.boot },
-                wallTime: { Clocks.wall },
-                log: { log.write($0, $1) })
-        }
-    }
-
-    private static func eventLog(
-        _ options: Configuration.Log, _ log: ProcessLog
-    ) -> LogEventSink {
-        LogEventSink(
-            atLeast: EventLevel(options.events), clock: { Clocks.boot },
-            write: { log.write($0.level, $0.text, fields: $0.record.logFields) })
     }
 }
 

@@ -2,7 +2,6 @@ import Base
 import Broker
 import EventLoops
 import Glibc
-import Integrations
 import Policy
 
 /// Handles signals and the systemd watchdog while a node is serving.
@@ -14,49 +13,36 @@ final class ServeControl: @unchecked Sendable {
     private static let stopTime = Duration.seconds(10)
 
     private let node: NodeHandle
-    private let access: AccessControl
-    private let admin: AdminPorts
-    private let certificates: CertificateStore
+    private let assembly: NodeAssembly
+    private let admin: AdminControl
     private let log: ProcessLog
     private let systemd: SystemdLink
-    private let sinks: [any EventSink]
-    private let webhooks: Webhooks
     private let readAgain: @Sendable () -> ConfigurationDecoder.Outcome
     /// The effective configuration. Options that need a restart keep their original values.
     private var configuration: Configuration
     /// The turn count of each loop at the last watchdog check.
     private var turns: [UInt64] = []
-    /// When certificate expiry was last checked.
-    private var certificatesSeen = Instant(nanoseconds: 0)
 
     init(
-        _ configuration: Configuration, _ node: NodeHandle, _ access: AccessControl,
-        _ admin: AdminPorts, _ certificates: CertificateStore, _ log: ProcessLog,
-        _ systemd: SystemdLink,
-        _ sinks: [any EventSink], _ webhooks: Webhooks,
+        _ configuration: Configuration, _ node: NodeHandle, _ assembly: NodeAssembly,
+        _ admin: AdminControl, _ log: ProcessLog, _ systemd: SystemdLink,
         _ readAgain: @escaping @Sendable () -> ConfigurationDecoder.Outcome
     ) {
         self.configuration = configuration
         self.node = node
-        self.access = access
+        self.assembly = assembly
         self.admin = admin
-        self.certificates = certificates
         self.log = log
         self.systemd = systemd
-        self.sinks = sinks
-        self.webhooks = webhooks
         self.readAgain = readAgain
     }
 
-    func start() {
-        admin.control.nodeStarted(node)
-        DetachedThread.start(name: "control") { self.run() }
-    }
+    func start() { DetachedThread.start(name: "control") { self.run() } }
 
     private func run() {
         // Check three times per watchdog timeout, so that one late check does no harm.
         let interval = systemd.watchdogTime.map { $0 / 3 } ?? .seconds(3_600)
-        reportCertificates()
+        assembly.reportExpiringCertificates()
         var nextWatch = Clocks.boot + interval
         while true {
             let now = Clocks.boot
@@ -78,7 +64,9 @@ final class ServeControl: @unchecked Sendable {
         turns = now
         node.wake()
         if areAlive { systemd.alive() }
-        if Clocks.boot - certificatesSeen >= .seconds(86_400) { reportCertificates() }
+        if Clocks.boot - assembly.certificatesCheckedAt >= .seconds(86_400) {
+            assembly.reportExpiringCertificates()
+        }
     }
 
     private func drain() {
@@ -114,57 +102,24 @@ final class ServeControl: @unchecked Sendable {
     private func reload() {
         systemd.reloading()
         defer { systemd.ready() }
-        admin.control.beginReload()
-        defer { admin.control.endReload() }
+        admin.beginReload()
+        admin.endReload(applyConfiguration())
+    }
+
+    /// Returns an event for each part that was reloaded or failed.
+    private func applyConfiguration() -> [NodeEvent] {
         let outcome = readAgain()
         for warning in outcome.warnings { log.write(.warning, "\(warning)") }
         for error in outcome.errors { log.write(.error, "\(error)") }
         if let error = outcome.errors.first {
-            return report(.reloadFailed(subject: "configuration", reason: "\(error)"))
+            return [assembly.report(.reloadFailed(subject: "configuration", reason: "\(error)"))]
         }
         let fresh = outcome.configuration
-        do throws(TLSError) {
-            try certificates.reload(fresh.listeners)
-            node.recheckCertificates()
-            for warning in certificates.warnings { log.write(.warning, warning) }
-            report(.reloaded(subject: "certificates"))
-            reportCertificates()
-        } catch {
-            report(.reloadFailed(subject: "certificates", reason: "\(error)"))
-        }
-        do throws(PolicyFileError) {
-            try access.reload(fresh)
-            for warning in access.warnings { log.write(.warning, warning) }
-            report(.reloaded(subject: "users, rules and tenants"))
-        } catch {
-            report(.reloadFailed(subject: "users, rules and tenants", reason: "\(error)"))
-        }
-        // Wake idle loops, which would otherwise keep authorizing their sessions by the old rules.
-        // Do so even after a failed reload, because removed users and new bans still take effect.
-        node.wake()
-        do throws(PolicyFileError) {
-            try admin.reload(fresh)
-            report(.reloaded(subject: "API keys"))
-        } catch {
-            report(.reloadFailed(subject: "API keys", reason: "\(error)"))
-        }
-        reloadWebhooks(fresh.webhooks)
-        admin.control.set(fresh.log)
-        node.setSysTopics(interval: fresh.sysTopicsInterval)
+        let results = assembly.reload(fresh, node)
+        admin.set(fresh.log)
         logOptionsNeedingRestart(fresh)
         configuration.shutdown = fresh.shutdown
-        node.limits.replace(
-            with: NodeLimits(
-                fresh, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current))
-    }
-
-    private func reloadWebhooks(_ options: WebhookConfiguration) {
-        do throws(PolicyFileError) {
-            try webhooks.reload(options)
-            if !options.urls.isEmpty { report(.reloaded(subject: "webhooks")) }
-        } catch {
-            report(.reloadFailed(subject: "webhooks", reason: "\(error)"))
-        }
+        return results
     }
 
     /// Logs the changed options that take effect only after a restart.
@@ -173,21 +128,5 @@ final class ServeControl: @unchecked Sendable {
             .filter { $0.change == .restart }.map(\.name)
         guard !names.isEmpty else { return }
         log.write(.notice, "changes that require a restart: " + names.joined(separator: ", "))
-    }
-
-    /// Reports certificates that are about to expire. Called at startup, after a reload, and once a
-    /// day.
-    private func reportCertificates() {
-        certificatesSeen = Clocks.boot
-        for event in certificates.expiring(Clocks.wall) { report(event) }
-    }
-
-    private func report(_ event: NodeEvent) {
-        admin.control.note(event)
-        let record = EventRecord(
-            milliseconds: Clocks.wall.milliseconds, tenant: "", subject: nil, event: .node(event))
-        for sink in sinks where sink.wanted.contains(record.event.kind) {
-            sink.receive([record])
-        }
     }
 }

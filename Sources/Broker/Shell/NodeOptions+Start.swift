@@ -14,20 +14,30 @@ package struct NodeStartError: Error, CustomStringConvertible {
     /// host, such as an address in use.
     package let isInConfiguration: Bool
     package let description: String
+
+    package init(isInConfiguration: Bool, description: String) {
+        self.isInConfiguration = isInConfiguration
+        self.description = description
+    }
+
+    /// Runs `body`, and reports its failure as an error in the configuration.
+    package static func inConfiguration<Value>(_ body: () throws -> Value) throws(Self) -> Value {
+        do {
+            return try body()
+        } catch {
+            throw Self(isInConfiguration: true, description: "\(error)")
+        }
+    }
 }
 
-/// The steps from a configuration to a running node, shared by `apus serve` and `ApusKit`.
+/// The steps from a configuration to a running node. `NodeAssembly` runs them.
 extension NodeOptions {
     /// Enters the cluster, opens the data directory and starts the loops. Blocks until the node
     /// serves clients, or until `AdminGateway.cancelStart`. A failure leaves no thread running.
     package mutating func start(
         at location: NodeLocator.Location, process: Int32, splitPolicy: (any SplitPolicy)? = nil
     ) throws(NodeStartError) -> Node {
-        do throws(ClusterError) {
-            try configureCluster(location, splitPolicy)
-        } catch {
-            throw NodeStartError(isInConfiguration: true, description: "\(error)")
-        }
+        try NodeStartError.inConfiguration { try configureCluster(location, splitPolicy) }
         do {
             try openStore(
                 location.configuration, process: process, notice: notice, boot: { EventLoop.clock })
