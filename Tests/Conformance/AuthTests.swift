@@ -36,7 +36,7 @@ struct AuthTests {
 
     /// Returns a client that has completed the `story` authentication exchange.
     private func authenticated(_ host: Host) throws -> ScriptedClient {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         _ = try auth(client)
         sendAuth(client, .continueAuthentication, "middle")
@@ -52,7 +52,7 @@ struct AuthTests {
         AUTH with 0x18 and the method from CONNECT until CONNACK
         """, arguments: Host.all)
     func exchangeEndsInConnack(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         for word in ["middle", "end"] {
             let packet = try auth(client)
@@ -71,7 +71,7 @@ struct AuthTests {
     @Test(
         "[MQTT-4.12.0-1] an unknown method is refused with 0x8C and closed", arguments: Host.all)
     func unknownMethod(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client, method: "novel")
         #expect(try client.connack().reasonCode == .badAuthenticationMethod)
         try client.expectClosed()
@@ -80,11 +80,11 @@ struct AuthTests {
     @Test(
         "[MQTT-4.12.0-4] a rejected authentication is refused and closed", arguments: Host.all)
     func rejectedAuthentication(host: Host) throws {
-        let early = Scene(host).client()
+        let early = try Scene(host).client()
         sendConnect(early, "once upon a time")
         #expect(try early.connack().reasonCode == .notAuthorized)
         try early.expectClosed()
-        let late = Scene(host).client()
+        let late = try Scene(host).client()
         sendConnect(late)
         _ = try auth(late)
         sendAuth(late, .continueAuthentication, "end")
@@ -96,7 +96,7 @@ struct AuthTests {
         "[MQTT-4.12.0-3] the client's AUTH before CONNACK must have reason code 0x18",
         arguments: Host.all)
     func respondToContinues(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         _ = try auth(client)
         sendAuth(client, .reauthenticate, "middle")
@@ -115,7 +115,7 @@ struct AuthTests {
         "[MQTT-4.12.0-5] AUTH before CONNACK with a different method is a protocol error",
         arguments: Host.all)
     func methodStays(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         _ = try auth(client)
         sendAuth(client, .continueAuthentication, "middle", method: "novel")
@@ -129,7 +129,7 @@ struct AuthTests {
         before CONNACK is a protocol error
         """, arguments: Host.all, ["C0 00", "30 04 ('t') 00", "82 07 0001 00 ('a') 00"])
     func onlyAuthAndDisconnect(host: Host, other: String) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         _ = try auth(client)
         client.send(bytes(other))
@@ -140,7 +140,7 @@ struct AuthTests {
     @Test(
         "[MQTT-3.1.2-30] DISCONNECT ends an enhanced authentication", arguments: Host.all)
     func disconnectDuringAuthentication(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client)
         _ = try auth(client)
         try client.disconnect()
@@ -152,7 +152,7 @@ struct AuthTests {
         and AUTH from the client is a protocol error
         """, arguments: Host.all)
     func noMethodNoAuth(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         #expect(try client.connect().properties.authenticationMethod == nil)
         try client.expectNothing()
         sendAuth(client, .reauthenticate, "begin")
@@ -205,7 +205,7 @@ struct AuthTests {
         it exceed the client's maximum packet size
         """, arguments: Host.all)
     func authFits(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         sendConnect(client, packetSize: 29)
         let packet = try auth(client)
         #expect(packet.reasonString == nil)

@@ -39,7 +39,7 @@ struct ConnectFormatTests {
 
     @Test("an invalid MQTT 5.0 CONNECT closes the connection", arguments: Host.all, rows5)
     func wrongConnectOf5(host: Host, row: Row) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         client.send(packet(0x10, "('MQTT') 05 " + row.body))
         let incoming = try client.next()
         if case .connack(let connack) = incoming {
@@ -81,7 +81,7 @@ struct ConnectFormatTests {
         """,
         arguments: Host.all, rows3)
     func wrongConnectOf311(host: Host, row: Row) throws {
-        let client = Scene(host).client("a", .v311)
+        let client = try Scene(host).client("a", .v311)
         client.send(packet(0x10, "('MQTT') 04 " + row.body))
         try client.expectClosed()
     }
@@ -90,7 +90,7 @@ struct ConnectFormatTests {
         "[MQTT-3.1.3-1] [v3 MQTT-3.1.3-1] CONNECT fields are parsed in the specified order",
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func fieldsHaveTheirOrder(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic())
         let client = scene.client("a", version)

@@ -12,7 +12,7 @@ struct ConnectTests {
         """,
         arguments: Host.all, ["C0 00", "82 06 0001 ('a') 01", "30 03 ('t')", "E0 00", "F0 00"])
     func firstPacketIsConnect(host: Host, first: String) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         client.send(bytes(first))
         try client.expectClosed()
     }
@@ -23,7 +23,7 @@ struct ConnectTests {
         without a second CONNACK
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func secondConnectEndsConnection(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         client.send { client.connectPacket().encode(into: &$0) }
         try client.expectRefusal(.protocolError)
@@ -33,7 +33,7 @@ struct ConnectTests {
         "[MQTT-3.1.2-1] [v3 MQTT-3.1.2-1] an unknown protocol name closes the connection",
         arguments: Host.all, ["('MQTX') 05 02 0000 00 ('a')", "('mqtt') 04 02 0000 ('a')"])
     func protocolNameIsChecked(host: Host, body: String) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         client.send(packet(0x10, body))
         try client.expectClosed()
     }
@@ -44,7 +44,7 @@ struct ConnectTests {
         0x01 and closed
         """, arguments: Host.all, ["06", "01"])
     func versionIsChecked(host: Host, level: String) throws {
-        let client = Scene(host).client("a", .v311)
+        let client = try Scene(host).client("a", .v311)
         client.send(packet(0x10, "('MQTT') \(level) 02 0000 00 ('a')"))
         #expect(try client.connack().reasonCode == .unsupportedProtocolVersion)
         try client.expectClosed()
@@ -56,7 +56,7 @@ struct ConnectTests {
         first packet, even if the client pipelined packets after CONNECT
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func connackComesFirst(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = scene.client("a", version)
         client.send { writer in
             client.connectPacket().encode(into: &writer)
@@ -84,7 +84,7 @@ struct ConnectTests {
         0, and the connection is closed
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func refusedConnectIsClosed(host: Host, version: ProtocolVersion) throws {
-        let client = Scene(host).client("a", version)
+        let client = try Scene(host).client("a", version)
         let connack = try client.connect { $0.username = Array("unknown".utf8) }
         #expect(connack.reasonCode == .badUserNameOrPassword)
         #expect(!connack.sessionPresent)
@@ -95,7 +95,7 @@ struct ConnectTests {
         "[MQTT-3.1.4-6] [v3 MQTT-3.1.4-5] packets after a refused CONNECT are not processed",
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func nothingIsProcessedAfterRefusal(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic())
         let client = scene.client("a", version)
@@ -122,7 +122,7 @@ struct ConnectTests {
         disconnects the first
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func takeoverEndsFirst(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = try scene.connected("a", version)
         let second = try scene.connected("a", version)
         try first.expectRefusal(.sessionTakenOver)
@@ -140,7 +140,7 @@ struct ConnectTests {
         let letters = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
         let parts = [letters.prefix(23), letters.dropFirst(23).prefix(23), letters.suffix(16)]
         for id in parts + ["Z"] {
-            let client = Scene(host).client("a", version)
+            let client = try Scene(host).client("a", version)
             let connack = try client.connect { $0.clientID = Array(id.utf8) }
             #expect(connack.reasonCode == .success, "\(id)")
             #expect(connack.properties.assignedClientID == nil)
@@ -154,7 +154,7 @@ struct ConnectTests {
         unique one, which is returned and used as if it had been given
         """, arguments: Host.all)
     func identifierIsAssigned(host: Host) throws {
-        let clients = [Scene(host).client(), Scene(host).client()]
+        let clients = try [Scene(host).client(), Scene(host).client()]
         let ids = try clients.map { client in
             let connack = try client.connect { $0.clientID = [] }
             #expect(connack.reasonCode == .success)
@@ -162,7 +162,7 @@ struct ConnectTests {
         }
         #expect(ids[0] != ids[1])
         #expect(!ids[0].isEmpty)
-        let other = Scene(host).client()
+        let other = try Scene(host).client()
         let connack = try other.connect { $0.clientID = ids[0] }
         #expect(connack.properties.assignedClientID == nil)
         try clients[0].expectRefusal(.sessionTakenOver)
@@ -173,7 +173,7 @@ struct ConnectTests {
         "[v3 MQTT-3.1.3-6] an empty client identifier with a clean session is accepted",
         arguments: Host.all)
     func emptyIdentifierOf311(host: Host) throws {
-        let clients = [Scene(host).client("a", .v311), Scene(host).client("a", .v311)]
+        let clients = try [Scene(host).client("a", .v311), Scene(host).client("a", .v311)]
         for client in clients {
             #expect(try client.connect { $0.clientID = [] }.reasonCode == .success)
         }
@@ -186,7 +186,7 @@ struct ConnectTests {
         answered with 0x02 and closed
         """, arguments: Host.all)
     func emptyIdentifierNeedsCleanSession(host: Host) throws {
-        let client = Scene(host).client("a", .v311)
+        let client = try Scene(host).client("a", .v311)
         let connack = try client.connect(cleanStart: false) { $0.clientID = [] }
         #expect(connack.reasonCode == .clientIdentifierNotValid)
         try client.expectClosed()
@@ -198,7 +198,7 @@ struct ConnectTests {
         0x02) and closed
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func longIdentifierIsRefused(host: Host, version: ProtocolVersion) throws {
-        let client = Scene(host).client("a", version)
+        let client = try Scene(host).client("a", version)
         let connack = try client.connect { $0.clientID = Array(repeating: 0x61, count: 1_025) }
         #expect(connack.reasonCode == .clientIdentifierNotValid)
         try client.expectClosed()
@@ -208,7 +208,7 @@ struct ConnectTests {
         "[MQTT-3.1.3-2] [v3 MQTT-3.1.3-2] session state is keyed by the client identifier",
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func stateBelongsToIdentifier(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -237,7 +237,7 @@ struct ConnectTests {
         any QoS is accepted; PUBLISH above it is refused with 0x9B
         """, arguments: Host.all)
     func maximumQoSIsKept(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = scene.client()
         let connack = try client.connect { $0.username = Array("qos1/u".utf8) }
         #expect(connack.properties.maximumQoS == .atLeastOnce)
@@ -253,7 +253,7 @@ struct ConnectTests {
         "[MQTT-3.2.2-12] a CONNECT with a will above the maximum QoS is refused",
         arguments: Host.all)
     func willAboveMaximumQoS(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         let connack = try client.connect { packet in
             packet.username = Array("qos1/u".utf8)
             packet.will = WillMessage(
@@ -269,7 +269,7 @@ struct ConnectTests {
         and a CONNECT with a retained will and a retained PUBLISH are refused with 0x9A
         """, arguments: Host.all)
     func retainingIsOff(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = scene.client()
         let refused = try first.connect { packet in
             packet.username = Array("noRetain/u".utf8)
@@ -291,7 +291,7 @@ struct ConnectTests {
         with 0x95
         """, arguments: Host.all)
     func largePacketIsRefused(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = scene.client()
         let connack = try client.connect { $0.username = Array("small/u".utf8) }
         #expect(connack.properties.maximumPacketSize == 200)
@@ -307,7 +307,7 @@ struct ConnectTests {
         the client's maximum packet size
         """, arguments: Host.all)
     func connackFits(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         let connack = try client.connect { packet in
             packet.clientID = Array(repeating: 0x61, count: 1_025)
             packet.properties.maximumPacketSize = 8
@@ -326,7 +326,7 @@ struct ConnectTests {
         keep alive is disconnected as if the network had failed
         """, arguments: Host.realTime, [ProtocolVersion.v5, .v311])
     func silenceEndsConnection(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic())
         let client = scene.client("a", version)
@@ -346,7 +346,7 @@ struct ConnectTests {
         "[MQTT-3.1.2-22] a server keep alive overrides the client's",
         arguments: Host.realTime)
     func serverKeepAliveHolds(host: Host) throws {
-        let client = Scene(host).client()
+        let client = try Scene(host).client()
         let connack = try client.connect(keepAlive: 1) { $0.username = Array("slow/u".utf8) }
         #expect(connack.properties.serverKeepAlive == 60)
         #expect(client.isSilent(for: .milliseconds(1_900)))

@@ -11,7 +11,7 @@ struct DeliveryTests {
         properties are forwarded unaltered, with user properties in order
         """, arguments: Host.all, QoS.allCases)
     func propertiesArePassedOn(host: Host, qos: QoS) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (stored, _) = try scene.connectPersistent("stored")
         let clients = [try scene.connected("a"), stored]
         for client in clients { try client.subscribe(scene.topic(), id: 5) }
@@ -41,7 +41,7 @@ struct DeliveryTests {
 
     @Test("[MQTT-3.3.2-4] a payload format indicator of 0 stays 0", arguments: Host.all)
     func payloadFormat0(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected()
         try client.subscribe(scene.topic())
         try client.publish(scene.topic(), "x", properties: [1, 0])
@@ -55,7 +55,7 @@ struct DeliveryTests {
         [MQTT-3.3.2-5] a message that expired before delivery began is not delivered
         """, arguments: Host.realTime)
     func expiredIsDropped(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -72,7 +72,7 @@ struct DeliveryTests {
         "[MQTT-3.3.2-6] the forwarded expiry interval is the remaining lifetime of the message",
         arguments: Host.realTime)
     func expiryIsReduced(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -93,7 +93,7 @@ struct DeliveryTests {
         [MQTT-3.1.2-26, MQTT-3.3.2-11] no topic alias exceeds the client's maximum
         """, arguments: Host.all)
     func aliasesAreBounded(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected { $0.properties.topicAliasMaximum = 3 }
         try client.subscribe(scene.topic("#"))
         let publisher = try scene.connected("p")
@@ -115,7 +115,7 @@ struct DeliveryTests {
         "[MQTT-3.1.2-27] the server sends no topic alias if the client's maximum is 0",
         arguments: Host.all)
     func noAliasUnasked(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected()
         try client.subscribe(scene.topic())
         let publisher = try scene.connected("p")
@@ -131,7 +131,7 @@ struct DeliveryTests {
         "a message is sent without a new alias if the alias would make it too large",
         arguments: Host.all)
     func aliasGivesWay(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected {
             $0.properties.maximumPacketSize = 100
             $0.properties.topicAliasMaximum = 3
@@ -155,7 +155,7 @@ struct DeliveryTests {
         "[MQTT-3.3.2-12] every alias from 1 to the maximum of CONNACK is accepted",
         arguments: Host.all)
     func aliasesAreAccepted(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = scene.client()
         let maximum = try client.connect().properties.topicAliasMaximum
         #expect(maximum > 0)
@@ -186,7 +186,7 @@ struct DeliveryTests {
         CONNACK, or of 0, is refused with 0x94
         """, arguments: Host.all)
     func wrongAliasIsRefused(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = scene.client("a")
         let maximum = try first.connect().properties.topicAliasMaximum
         first.sendPublish(scene.topic(), qos: .atLeastOnce, packetID: 1, alias: maximum + 1)
@@ -209,7 +209,7 @@ struct DeliveryTests {
         been sent, and later messages are delivered
         """, arguments: Host.all, QoS.allCases)
     func oversizeIsDropped(host: Host, qos: QoS) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (stored, _) = try scene.connectPersistent("stored") {
             $0.properties.maximumPacketSize = 100
         }
@@ -244,7 +244,7 @@ struct DeliveryTests {
         fit the client's maximum packet size, even when they report an error
         """, arguments: Host.all)
     func acknowledgementsFit(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected { packet in
             packet.username = Array("guarded".utf8)
             packet.properties.maximumPacketSize = 20
@@ -290,7 +290,7 @@ struct DeliveryTests {
         may have a reason string or user properties
         """, arguments: Host.all)
     func noProblemInformation(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected { packet in
             packet.username = Array("guarded".utf8)
             packet.properties.requestProblemInformation = false

@@ -10,7 +10,7 @@ struct FlowControlTests {
         0x93
         """, arguments: Host.all)
     func serverWindowIsKept(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for isStored in [false, true] {
             let client = scene.client(isStored ? "b" : "a")
             let connack = try client.connect { packet in
@@ -41,7 +41,7 @@ struct FlowControlTests {
         """,
         arguments: Host.all)
     func serverWindowBeginsAnew(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for first in [1, 3] as [UInt16] {
             let (client, present) = try scene.connectPersistent {
                 $0.username = Array("narrow/u".utf8)
@@ -65,7 +65,7 @@ struct FlowControlTests {
         receive maximum limits in-flight messages and delays no other packets
         """, arguments: Host.all, [QoS.atLeastOnce, .exactlyOnce])
     func clientWindowIsKept(host: Host, qos: QoS) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let stored = try scene.connectPersistent("b") { $0.properties.receiveMaximum = 2 }.client
         let clients = [
@@ -103,7 +103,7 @@ struct FlowControlTests {
         error code
         """, arguments: Host.all)
     func windowCountsUntilPubcomp(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         for client in [
             try scene.connected("a") { $0.properties.receiveMaximum = 1 },

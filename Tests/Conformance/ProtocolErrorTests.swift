@@ -86,7 +86,7 @@ struct ProtocolErrorTests {
         answered with DISCONNECT, and no packet follows it
         """, arguments: Host.all, rows5)
     func wrongPacketOf5(host: Host, row: Row) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected()
         client.send(row.packet + [0xC0, 0])
         let incoming = try client.next()
@@ -140,7 +140,7 @@ struct ProtocolErrorTests {
         arguments: Host.all)
     func noDisconnectBeforeConnack(host: Host) throws {
         for first in ["10 05 ('MQT')", "10 0C ('MQTT') 05 02 0000 00 (FF)", "E0 00", "FF 00"] {
-            let client = Scene(host).client()
+            let client = try Scene(host).client()
             client.send(bytes(first))
             let incoming = try client.next()
             if case .connack(let packet) = incoming {
@@ -158,7 +158,7 @@ struct ProtocolErrorTests {
         "[MQTT-3.14.4-1] [v3 MQTT-3.14.4-3] packets after DISCONNECT are not processed",
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func nothingAfterDisconnect(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic())
         let client = try scene.connected("a", version)
@@ -183,7 +183,7 @@ struct ProtocolErrorTests {
         delivered
         """, arguments: Host.all, QoS.allCases)
     func forbiddenPublishOf311(host: Host, qos: QoS) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe("forbidden/" + scene.topic())
         let client = try scene.connected("a", .v311) { $0.username = Array("guarded".utf8) }
@@ -200,7 +200,7 @@ struct ProtocolErrorTests {
         instead of being acknowledged
         """, arguments: Host.all)
     func transientErrorOf311(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", .v311) { $0.username = Array("brisk/u".utf8) }
         for packetID in 1...20 as ClosedRange<UInt16> {
             client.sendPublish(scene.topic(), qos: .atLeastOnce, packetID: packetID)

@@ -13,7 +13,7 @@ struct PublishTests {
         QoS, with its packet identifier
         """, arguments: Host.all, versions)
     func publishIsAnswered(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         client.sendPublish(scene.topic(), "0")
         try client.expectNothing()
@@ -57,7 +57,7 @@ struct PublishTests {
         message, regardless of DUP
         """, arguments: Host.all, versions)
     func identifierIsUsedAgain(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         let client = try scene.connected("a", version)
@@ -75,7 +75,7 @@ struct PublishTests {
         acknowledged but not delivered; after PUBCOMP the identifier starts a new message
         """, arguments: Host.all, versions)
     func repeatIsNotDelivered(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         for isStored in [false, true] {
@@ -103,7 +103,7 @@ struct PublishTests {
         delivered again
         """, arguments: Host.all, versions)
     func repeatAfterResume(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         let (first, _) = try scene.connectPersistent("a", version)
@@ -124,7 +124,7 @@ struct PublishTests {
         completes the exchange
         """, arguments: Host.all, versions)
     func releaseAfterResume(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         let (first, _) = try scene.connectPersistent("a", version)
@@ -142,7 +142,7 @@ struct PublishTests {
         "a client that lost its state may reuse a packet identifier that its session still holds",
         arguments: Host.all, versions)
     func identifierAfterLostState(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         let (first, _) = try scene.connectPersistent("device", version)
@@ -173,7 +173,7 @@ struct PublishTests {
         starts a new message
         """, arguments: Host.all)
     func refusedIdentifierIsFree(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic())
         let client = try scene.connected { $0.username = Array("guarded".utf8) }
@@ -189,7 +189,7 @@ struct PublishTests {
         "[MQTT-4.3.3-13] QoS 2: message expiry does not interrupt the acknowledgement flow",
         arguments: Host.realTime)
     func expiryKeepsExchange(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (watcher, _) = try scene.connectPersistent("watcher")
         try watcher.subscribe(scene.topic())
         let client = try scene.connected()
@@ -209,7 +209,7 @@ struct PublishTests {
         "[MQTT-4.3.3-7] QoS 2: a message that was sent does not expire",
         arguments: Host.realTime)
     func sentMessageDoesNotExpire(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("watcher")
         try first.subscribe(scene.topic())
         let client = try scene.connected()
@@ -229,7 +229,7 @@ struct PublishTests {
         with 0x91
         """, arguments: Host.all)
     func identifierInUse(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected()
         client.sendPublish(scene.topic(), "1", qos: .exactlyOnce, packetID: 8)
         try client.acknowledged(.pubrec, 8)
@@ -275,7 +275,7 @@ struct PublishTests {
         QoS 0 message is delivered with DUP 0 and without a packet identifier
         """, arguments: Host.all, versions)
     func qos0IsBare(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         try client.subscribe(scene.topic(), qos: .atMostOnce)
         let publisher = try scene.connected("p", version)
@@ -295,7 +295,7 @@ struct PublishTests {
         DUP 0 and an unused, non-zero packet identifier
         """, arguments: Host.all, versions)
     func identifiersAreUnused(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
@@ -317,7 +317,7 @@ struct PublishTests {
         PUBREL with the same identifier, which stays in flight until PUBCOMP
         """, arguments: Host.all, versions)
     func pubrecIsAnswered(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
@@ -338,7 +338,7 @@ struct PublishTests {
         "[MQTT-3.3.1-3] [v3 MQTT-3.3.1-3] the DUP flag of a received PUBLISH is not forwarded",
         arguments: Host.all, versions)
     func dupIsNotPassedOn(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         try client.subscribe(scene.topic())
         let publisher = try scene.connected("p", version)
@@ -353,7 +353,7 @@ struct PublishTests {
         subscription
         """, arguments: Host.all, versions)
     func everySessionGetsIt(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let filters = ["a/b", "a/+", "a/#", "+/b", "#"]
         let online = try filters.enumerated().map { index, filter in
             let client = try scene.connected("on\(index)", version)

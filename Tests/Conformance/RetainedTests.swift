@@ -27,7 +27,7 @@ struct RetainedTests {
         RETAIN
         """, arguments: Host.all, versions)
     func lastIsKept(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic("d"))
@@ -58,7 +58,7 @@ struct RetainedTests {
         the retained message, is delivered, and is not retained itself
         """, arguments: Host.all, versions)
     func emptyRemoves(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
@@ -82,7 +82,7 @@ struct RetainedTests {
         [MQTT-3.3.1-8] [v3 MQTT-3.3.1-12] RETAIN 0 neither stores nor removes a retained message
         """, arguments: Host.all, versions)
     func plainLeavesRetained(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         try publisher.publish(scene.topic(), "plain")
         #expect(try replay(scene, scene.topic(), count: 0, version).isEmpty)
@@ -99,7 +99,7 @@ struct RetainedTests {
         delivered in publish order
         """, arguments: Host.all, versions)
     func plainDoesNotOvertake(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         let publisher = try scene.connected("p", version)
@@ -118,7 +118,7 @@ struct RetainedTests {
         store
         """, arguments: Host.all)
     func manyAreSent(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let count = 400
         let large = String(repeating: "x", count: 12_000)
@@ -142,7 +142,7 @@ struct RetainedTests {
         [v3 MQTT-3.3.1-9] RETAIN is 0 on a message that matches an established subscription
         """, arguments: Host.all, versions)
     func liveCopyIsPlain(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
         // Wait for the retained replay: the server reads the next packet after SUBSCRIBE only when
@@ -160,7 +160,7 @@ struct RetainedTests {
         [v3 MQTT-3.1.2-7] retained messages outlive the session that published them
         """, arguments: Host.all, versions)
     func retainedOutlivesSession(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         try publisher.publish(scene.topic(), "stays", retain: true)
         try publisher.disconnect()
@@ -174,7 +174,7 @@ struct RetainedTests {
         every subscribe, 1 to new subscriptions, 2 never
         """, arguments: Host.all)
     func retainHandling(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic(), "kept", retain: true)
         for (name, isStored) in [("a", false), ("b", true)] {
@@ -199,7 +199,7 @@ struct RetainedTests {
 
     @Test("[MQTT-3.3.1-9] a shared subscription receives no retained messages", arguments: Host.all)
     func sharedGetsNone(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic(), "kept", retain: true)
         #expect(try replay(scene, "$share/g/" + scene.topic(), count: 0).isEmpty)
@@ -212,7 +212,7 @@ struct RetainedTests {
         its expiry interval counts down
         """, arguments: Host.realTime)
     func retainedKeepsProperties(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         try publisher.publish(
             scene.topic("long"), "x", retain: true, expiry: 100,
@@ -236,7 +236,7 @@ struct RetainedTests {
         retained ones again
         """, arguments: Host.all, versions)
     func replacingLosesNothing(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         try publisher.publish(scene.topic(), "kept", retain: true)
         let client = try scene.connected("a", version)
@@ -264,7 +264,7 @@ struct RetainedTests {
         [MQTT-3.1.2-15] [v3 MQTT-3.1.2-17] a will with RETAIN is published as a retained message
         """, arguments: Host.all, versions)
     func willIsRetained(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic(), asPublished: true)
         // Wait for the retained replay: the server reads the next packet after SUBSCRIBE only when

@@ -13,7 +13,7 @@ struct SessionTests {
         is created once and then resumed
         """, arguments: Host.all, versions)
     func sessionIsResumed(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, wasThere) = try scene.connectPersistent("a", version)
         #expect(!wasThere)
         try first.subscribe(scene.topic("one"), scene.topic("two/+"))
@@ -33,7 +33,7 @@ struct SessionTests {
         clean start discards the old session
         """, arguments: Host.all, versions)
     func cleanStartDiscards(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -50,7 +50,7 @@ struct SessionTests {
         "[v3 MQTT-3.1.2-6] a session with CleanSession 1 ends with its connection",
         arguments: Host.all)
     func cleanSessionEnds(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = try scene.connected("a", .v311)
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -64,7 +64,7 @@ struct SessionTests {
         "[MQTT-4.1.0-1] [v3 MQTT-4.1.0-2] a session lasts at least as long as its connection",
         arguments: Host.realTime, versions)
     func sessionLastsWithConnection(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version, expiry: 1)
         try client.subscribe(scene.topic())
         #expect(client.isSilent(for: .milliseconds(1_500)))
@@ -76,7 +76,7 @@ struct SessionTests {
         "[MQTT-4.1.0-2] a session is discarded when its expiry interval has passed",
         arguments: Host.realTime)
     func sessionExpires(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = try scene.connected("a", expiry: 1)
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -92,7 +92,7 @@ struct SessionTests {
         "[MQTT-4.1.0-2] without an expiry interval the session ends with its connection",
         arguments: Host.all)
     func sessionWithoutExpiryEnds(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let first = try scene.connected("a", cleanStart: false)
         try first.subscribe(scene.topic())
         try first.disconnect()
@@ -106,7 +106,7 @@ struct SessionTests {
         "[MQTT-4.1.0-2] DISCONNECT with an expiry interval of 0 ends the session",
         arguments: Host.all)
     func disconnectEndsSession(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect(expiry: 0)
@@ -117,7 +117,7 @@ struct SessionTests {
         "[MQTT-4.13.1-1] a DISCONNECT that raises the expiry interval from 0 is a protocol error",
         arguments: Host.all)
     func expiryDoesNotRise(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         var packet = DisconnectPacket(reasonCode: .normalDisconnection)
         packet.sessionExpiryInterval = 60
         // The result is the same for a client with a will and topic aliases.
@@ -140,7 +140,7 @@ struct SessionTests {
         order
         """, arguments: Host.all, versions)
     func messagesAreStored(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic("#"))
         first.dropConnection()
@@ -166,7 +166,7 @@ struct SessionTests {
         queue and subscriptions, and the session ends when it closes
         """, arguments: Host.all)
     func resumedWithoutExpiry(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic("#"))
         first.dropConnection()
@@ -199,7 +199,7 @@ struct SessionTests {
         resent in order, with DUP and their original identifiers
         """, arguments: Host.all, versions)
     func unacknowledgedComeAgain(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic("#"))
         let publisher = try scene.connected("p")
@@ -227,7 +227,7 @@ struct SessionTests {
         unacknowledged PUBREL is resent and its PUBLISH is not
         """, arguments: Host.all, versions)
     func pubrelComesAgain(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try scene.connected("p").publish(scene.topic(), "once", qos: .exactlyOnce)
@@ -249,7 +249,7 @@ struct SessionTests {
         resent
         """, arguments: Host.all)
     func acknowledgedDoNotComeAgain(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         let publisher = try scene.connected("p")
@@ -273,7 +273,7 @@ struct SessionTests {
         [v3 MQTT-4.6.0-4] PUBREL packets are sent in the order of PUBREC
         """, arguments: Host.all, versions)
     func pubrelsKeepOrder(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (client, _) = try scene.connectPersistent("a", version)
         try client.subscribe(scene.topic())
         let publisher = try scene.connected("p")
@@ -292,7 +292,7 @@ struct SessionTests {
         "[MQTT-3.3.2-7] topic aliases do not carry over to the next connection", arguments: Host.all
     )
     func aliasesEnd(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (first, _) = try scene.connectPersistent()
         try first.publish(scene.topic(), alias: 1)
         try first.publish("", alias: 1)

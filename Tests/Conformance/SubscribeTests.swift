@@ -23,7 +23,7 @@ struct SubscribeTests {
         code for each filter, in order
         """, arguments: Host.all, versions)
     func subackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
@@ -51,7 +51,7 @@ struct SubscribeTests {
         the granted QoS
         """, arguments: Host.all, versions)
     func lowerQoSWins(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
@@ -74,7 +74,7 @@ struct SubscribeTests {
         subscription
         """, arguments: Host.all, versions)
     func subscriptionIsReplaced(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
@@ -98,7 +98,7 @@ struct SubscribeTests {
         "[MQTT-3.8.3-3] no local: a message does not return to the client that published it",
         arguments: Host.all)
     func noLocal(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let other = try scene.connected("other")
         for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("one"), noLocal: true)
@@ -119,7 +119,7 @@ struct SubscribeTests {
         sets Retain As Published
         """, arguments: Host.all)
     func retainAsPublished(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let clients = [try scene.connected("a"), try scene.connectPersistent("b").client]
         for client in clients {
@@ -145,7 +145,7 @@ struct SubscribeTests {
         QoS
         """, arguments: Host.all, versions)
     func highestQoSOfOverlap(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
@@ -168,7 +168,7 @@ struct SubscribeTests {
         all their subscription identifiers
         """, arguments: Host.all)
     func identifiersOfOverlap(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("#"), id: 1)
@@ -187,7 +187,7 @@ struct SubscribeTests {
         without No Local
         """, arguments: Host.all)
     func noLocalOfOverlap(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("x"), id: 1, noLocal: true)
@@ -210,7 +210,7 @@ struct SubscribeTests {
         As Published
         """, arguments: Host.all)
     func retainAsPublishedOfOverlap(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("x"))
@@ -233,7 +233,7 @@ struct SubscribeTests {
         "[MQTT-3.3.4-5] the copy for a shared subscription carries that subscription's identifier",
         arguments: Host.all)
     func identifierOfSharedCopy(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected()
         try client.subscribe(scene.topic("x"), id: 1)
         try client.subscribe("$share/g/" + scene.topic("x"), id: 2)
@@ -252,7 +252,7 @@ struct SubscribeTests {
         with exactly that filter
         """, arguments: Host.all, versions)
     func exactFilterIsDeleted(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
@@ -278,7 +278,7 @@ struct SubscribeTests {
         UNSUBSCRIBE, including those that were not subscribed
         """, arguments: Host.all, versions)
     func unsubackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         for client in [
             try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
@@ -304,7 +304,7 @@ struct SubscribeTests {
         UNSUBSCRIBE
         """, arguments: Host.all, versions)
     func begunDeliveriesAreCompleted(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let (client, _) = try scene.connectPersistent("a", version)
         try client.subscribe(scene.topic())
@@ -340,7 +340,7 @@ struct SubscribeTests {
         "[v3 MQTT-3.8.3-2] a wildcard filter is rejected if wildcards are disabled",
         arguments: Host.all)
     func wildcardsAreRejected(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", .v311) { $0.username = Array("plain/u".utf8) }
         let suback = try client.subscribe(scene.topic("#"), scene.topic("+"), "plain")
         #expect(suback.reasonCodes == [.unspecifiedError, .unspecifiedError, .grantedQoS2])

@@ -12,7 +12,7 @@ struct TopicTests {
         topic name
         """, arguments: Host.all, versions)
     func deliveriesMatch(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let names = ["a", "a/b", "a/b/c", "a/", "/", "b", "a/b/d", "A"]
         let expected: [String: Set<String>] = [
@@ -47,7 +47,7 @@ struct TopicTests {
         byte: nothing is normalised, substituted or stripped
         """, arguments: Host.all, versions)
     func namesAreBytes(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let levels = [
             "caf\u{E9}", "cafe\u{301}", "CAF\u{C9}", "\u{FEFF}a", "a", " a", "a\u{FEFF}", "ﬀ", "ff",
@@ -68,7 +68,7 @@ struct TopicTests {
         "[MQTT-4.7.3-3] [v3 MQTT-4.7.3-3] topic names and filters may be up to 65,535 bytes long",
         arguments: Host.all, versions)
     func longestName(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         let room = 65_535 - scene.topic("").utf8.count
         let longest = scene.topic(String(repeating: "x", count: room))
@@ -84,7 +84,7 @@ struct TopicTests {
         "a filter with a share name may have 65,280 bytes, and a longer one is refused",
         arguments: Host.all, versions)
     func longestSharedFilter(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let (client, _) = try scene.connectPersistent("a", version)
         let share = "$share/g/"
         let room = TopicLimits.patternLengthMax - (share + scene.topic("")).utf8.count
@@ -105,7 +105,7 @@ struct TopicTests {
         [v3 MQTT-4.7.1-2, MQTT-4.7.1-3, MQTT-4.7.3-1] a malformed filter ends the connection
         """, arguments: Host.all, versions)
     func wrongFilters(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let wildcards = [
             "a#", "#/a", "a/#/b", "##", "a+", "+a/b", "a/++", "$share/g+/a", "$share/g#/a",
             "$share/+/a",
@@ -142,7 +142,7 @@ struct TopicTests {
         topic that begins with $, and client messages to a reserved topic are not delivered
         """, arguments: Host.all, versions)
     func dollarTopics(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         #expect(try client.subscribe("$SYS/#").reasonCodes == [.grantedQoS2])
         #expect(try client.subscribe("$own/#", scene.topic("#")).reasonCodes.count == 2)
@@ -164,7 +164,7 @@ struct TopicTests {
         granted QoS
         """, arguments: Host.all, versions)
     func membersShare(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p", version)
         let filter = "$share/g/" + scene.topic("+")
         let members = try QoS.allCases.map { qos in
@@ -195,7 +195,7 @@ struct TopicTests {
         member
         """, arguments: Host.all, [QoS.atLeastOnce, .exactlyOnce])
     func refusedGoesToNobody(host: Host, qos: QoS) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let filter = "$share/g/" + scene.topic()
         let first = try scene.connected("a")
@@ -235,7 +235,7 @@ struct TopicTests {
         reconnects
         """, arguments: Host.all)
     func begunDeliveryStaysWithMember(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let filter = "$share/g/" + scene.topic()
         let (first, _) = try scene.connectPersistent("a")
@@ -258,7 +258,7 @@ struct TopicTests {
         the message
         """, arguments: Host.all)
     func endedMemberTakesMessageAlong(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let publisher = try scene.connected("p")
         let filter = "$share/g/" + scene.topic()
         let first = try scene.connected("a")

@@ -15,7 +15,7 @@ struct TransportTests {
         accepted over TCP, however the stream is split
         """, arguments: Host.all, versions)
     func tcpInPieces(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let client = try scene.connected("a", version)
         try client.subscribe(scene.topic())
         var all = ByteWriter()
@@ -40,8 +40,8 @@ struct TransportTests {
         private let deadline: ContinuousClock.Instant
         private var buffer: [UInt8] = []
 
-        init(_ host: Host, subprotocols: String? = "mqtt") {
-            socket = BlockingSocket(port: host.webSocketPort)
+        init(_ host: Host, subprotocols: String? = "mqtt") throws {
+            socket = BlockingSocket(port: try host.webSocketPort)
             deadline = ContinuousClock.now + Patience.span
             var writer = ByteWriter()
             ClientFrameEncoder.appendRequest(
@@ -99,8 +99,8 @@ struct TransportTests {
         frames
         """, arguments: Host.all, versions)
     func packetsInFrames(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
-        let socket = WebSocket(host)
+        let scene = try Scene(host)
+        let socket = try WebSocket(host)
         let response = socket.response().lowercased()
         #expect(response.hasPrefix("http/1.1 101 "))
         #expect(response.contains("sec-websocket-protocol: mqtt\r\n"))
@@ -129,7 +129,7 @@ struct TransportTests {
         [MQTT-6.0.0-1] [v3 MQTT-6.0.0-1] a data frame that is not binary closes the connection
         """, arguments: Host.all)
     func textFrameCloses(host: Host) throws {
-        let socket = WebSocket(host)
+        let socket = try WebSocket(host)
         #expect(socket.response().hasPrefix("HTTP/1.1 101 "))
         socket.send(.text, connect(.v5, "text"))
         let close = try #require(socket.frame())
@@ -142,7 +142,7 @@ struct TransportTests {
         [MQTT-6.0.0-3] [v3 MQTT-6.0.0-3] without the subprotocol the upgrade is refused
         """, arguments: Host.all, [nil, "chat"])
     func subprotocolIsAsked(host: Host, subprotocols: String?) throws {
-        let socket = WebSocket(host, subprotocols: subprotocols)
+        let socket = try WebSocket(host, subprotocols: subprotocols)
         #expect(socket.response().hasPrefix("HTTP/1.1 400 "))
     }
 }

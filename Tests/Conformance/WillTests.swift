@@ -30,7 +30,7 @@ struct WillTests {
         published when the connection breaks, at its QoS, not retained
         """, arguments: Host.all, versions)
     func willIsPublished(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         for qos in QoS.allCases {
             let client = try scene.connected("a", version) {
@@ -53,7 +53,7 @@ struct WillTests {
         will
         """, arguments: Host.all, versions)
     func disconnectDiscardsWill(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let first = try scene.connected("a", version) {
             $0.will = will(scene.topic(), "discarded")
@@ -70,7 +70,7 @@ struct WillTests {
         with unread messages or reconnects immediately
         """, arguments: Host.realTime, versions)
     func lastWordIsHeard(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let publisher = try scene.connected("publisher")
         let text = String(repeating: "x", count: 2_000)
@@ -94,7 +94,7 @@ struct WillTests {
         without one publishes none
         """, arguments: Host.all, versions)
     func willIsPublishedOnce(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let (first, _) = try scene.connectPersistent("a", version) {
             $0.will = will(scene.topic(), "once")
@@ -116,7 +116,7 @@ struct WillTests {
         disabled
         """, arguments: Host.all)
     func expiryWithoutSession(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let user = Array("transient/u".utf8)
         let watcher = try scene.connected("watcher") { $0.username = user }
         try watcher.subscribe(scene.topic())
@@ -137,7 +137,7 @@ struct WillTests {
         "[MQTT-3.1.2-8, MQTT-3.14.2-1] DISCONNECT with 0x04 publishes the will",
         arguments: Host.all)
     func disconnectWithWill(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let client = try scene.connected { $0.will = will(scene.topic(), "wanted") }
         try client.disconnect(.disconnectWithWillMessage)
@@ -150,7 +150,7 @@ struct WillTests {
         connection for a protocol error
         """, arguments: Host.all, versions)
     func willAfterProtocolError(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let client = try scene.connected("a", version) {
             $0.will = will(scene.topic(), "misbehaved")
@@ -163,7 +163,7 @@ struct WillTests {
         "[MQTT-3.1.2-8] [v3 MQTT-3.1.2-8] the will is published when the session is taken over",
         arguments: Host.all, versions)
     func willAfterTakeover(host: Host, version: ProtocolVersion) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let first = try scene.connected("a", version) { $0.will = will(scene.topic(), "first") }
         let second = try scene.connected("a", version)
@@ -177,7 +177,7 @@ struct WillTests {
 
     @Test("[MQTT-3.1.2-8] a will is published after its delay interval", arguments: Host.realTime)
     func willWaits(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let (client, _) = try scene.connectPersistent {
             $0.will = will(scene.topic(), "later", delay: 1)
@@ -191,7 +191,7 @@ struct WillTests {
         "[MQTT-3.1.2-8] a delayed will is published early if its session ends",
         arguments: Host.all)
     func willComesWithEndOfSession(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let client = try scene.connected {
             $0.will = will(scene.topic(), "session ended", delay: 3_600)
@@ -209,7 +209,7 @@ struct WillTests {
         "[MQTT-3.1.3-9] resuming the session within the will delay cancels the will",
         arguments: Host.realTime)
     func resumeCancelsWill(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let (first, _) = try scene.connectPersistent {
             $0.will = will(scene.topic(), "cancelled", delay: 1)
@@ -227,7 +227,7 @@ struct WillTests {
         [MQTT-3.1.3-10] the will is published with its properties, user properties in order
         """, arguments: Host.all)
     func willHasProperties(host: Host) throws {
-        let scene = Scene(host)
+        let scene = try Scene(host)
         let watcher = try watcher(scene)
         let client = try scene.connected { packet in
             var message = will(scene.topic(), "text")

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import CLinux
 import EventLoops
 import Foundation
 import KV
@@ -25,49 +26,73 @@ struct Host: Sendable, CustomStringConvertible {
     }
 
     /// The listening ports of one node.
-    private struct Ports {
+    struct Ports {
         let tcp: UInt16
         let webSocket: UInt16
     }
 
-    let kind: Kind
-    private let ports: [Ports]
+    /// The reason why a host cannot be used.
+    struct Failure: Error, CustomStringConvertible {
+        let description: String
+    }
 
-    var port: UInt16 { ports.randomElement()?.tcp ?? 0 }
-    var webSocketPort: UInt16 { ports.randomElement()?.webSocket ?? 0 }
+    /// The host's name in `APUS_CONFORMANCE_HOSTS`.
+    let description: String
+    /// A host that did not start remains an argument of the tests and fails each of them, because a
+    /// test without arguments cannot fail.
+    private let started: Result<[Ports], Failure>
 
-    var description: String { kind.rawValue }
+    var kind: Kind? { Kind(rawValue: description) }
+    /// The ports of each node. Throws if the host has not started.
+    var ports: [Ports] { get throws { try started.get() } }
+    var webSocketPort: UInt16 { get throws { try ports.randomElement()?.webSocket ?? 0 } }
 
-    /// By default, one host for each of the two pollers that the system supports.
-    /// `APUS_CONFORMANCE_HOSTS=epoll,faulty,disk` selects other hosts. `make conformance` uses all
-    /// of them.
-    static let all: [Host] = wanted.compactMap(start)
+    /// The names in `APUS_CONFORMANCE_HOSTS`, such as `epoll,faulty,disk`. The default is one host
+    /// for each poller. `make conformance` uses all kinds.
+    static let wanted: [String] =
+        (ProcessInfo.processInfo.environment["APUS_CONFORMANCE_HOSTS"] ?? "epoll,uring")
+        .split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+
+    /// The wanted hosts. Only `uring` may be left out, and only if the kernel has no io_uring.
+    /// `HostTests` reports that as a skip.
+    static let all: [Host] = wanted.filter { $0 != Kind.uring.rawValue || hasUring }.map(Host.init)
 
     /// The hosts for tests that need real time to be accurate to the second.
     static let realTime: [Host] = all.filter { $0.kind != .faulty }
 
-    private static let wanted: [Kind] = {
-        guard let text = ProcessInfo.processInfo.environment["APUS_CONFORMANCE_HOSTS"] else {
-            return [.epoll, .uring]
+    /// False if the kernel lacks or forbids io_uring. Other errors, such as a lack of memory, do
+    /// not count: the host then fails to start.
+    static let hasUring: Bool = {
+        var uring = apus_uring()
+        var result = apus_uring_open(&uring, 4, 8, 2, 4096, 0)
+        if result == 0 {
+            result = apus_uring_wait(&uring, 0)
+            apus_uring_close(&uring)
         }
-        return text.split(separator: ",").compactMap { Kind(rawValue: String($0)) }
+        return ![ENOSYS, EINVAL, EPERM, EACCES].contains(-result)
     }()
 
     /// Keeps the nodes running until the process exits.
     nonisolated(unsafe) private static var nodes: [Node] = []
 
-    private static func start(_ kind: Kind) -> Host? {
-        do {
-            let started = kind == .cluster ? try startCluster() : [try start(options(kind), kind)]
-            nodes += started
-            let ports = started.compactMap(ports)
-            guard ports.count == started.count else { return nil }
-            print("conformance: \(kind.rawValue) serves on \(ports.map(\.tcp))")
-            return Host(kind: kind, ports: ports)
-        } catch {
-            print("skipped: tests on \(kind.rawValue): \(error)")
-            return nil
+    /// Starts the host of this name.
+    init(named name: String) {
+        description = name
+        started = Result { try Self.start(named: name) }.mapError {
+            Failure(description: "conformance host '\(name)' did not start: \($0)")
         }
+    }
+
+    private static func start(named name: String) throws -> [Ports] {
+        guard let kind = Kind(rawValue: name) else {
+            let known = Kind.allCases.map(\.rawValue).joined(separator: ", ")
+            throw Failure(description: "APUS_CONFORMANCE_HOSTS may name only \(known)")
+        }
+        let started = kind == .cluster ? try startCluster() : [try start(options(kind), kind)]
+        nodes += started
+        let ports = try started.map(listeningPorts)
+        print("conformance: \(name) serves on \(ports.map(\.tcp))")
+        return ports
     }
 
     private static func start(_ options: NodeOptions, _ kind: Kind) throws -> Node {
@@ -82,14 +107,17 @@ struct Host: Sendable, CustomStringConvertible {
         return try Node(options)
     }
 
-    private static func ports(_ node: Node) -> Ports? {
+    private static func listeningPorts(_ node: Node) throws -> Ports {
         let ports = node.listeners.compactMap { listener -> UInt16? in
             switch listener.address {
             case .ip(let position): position.port
             case .unix: nil
             }
         }
-        return ports.count == 2 ? Ports(tcp: ports[0], webSocket: ports[1]) : nil
+        guard ports.count == 2 else {
+            throw Failure(description: "expected two TCP ports, got \(ports)")
+        }
+        return Ports(tcp: ports[0], webSocket: ports[1])
     }
 
     /// Each node blocks during startup until the others are up, so each starts on its own thread.
@@ -103,7 +131,7 @@ struct Host: Sendable, CustomStringConvertible {
             Thread { start.main() }.start()
             return start
         }
-        return try started.compactMap { try $0.wait() }
+        return try started.map { try $0.wait() }
     }
 
     /// Starts a node on a separate thread and holds the result.
@@ -119,9 +147,11 @@ struct Host: Sendable, CustomStringConvertible {
             isDone.signal()
         }
 
-        func wait() throws -> Node? {
-            isDone.wait()
-            return try result?.get()
+        /// The wait is bounded, because a node waits forever if the other nodes have failed.
+        func wait() throws -> Node {
+            guard isDone.wait(timeout: .now() + .seconds(Patience.seconds)) == .success, let result
+            else { throw Failure(description: "a node was not ready after \(Patience.seconds) s") }
+            return try result.get()
         }
     }
 

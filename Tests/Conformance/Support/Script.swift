@@ -223,12 +223,13 @@ extension ScriptedClient {
 
 /// One test's namespace on a shared host: client IDs and topics that no other test uses.
 struct Scene: ~Copyable {
-    let host: Host
+    private let ports: [UInt16]
     private let prefix: String
     private static let count = Atomic<Int>(0)
 
-    init(_ host: Host) {
-        self.host = host
+    /// Throws if the host has not started.
+    init(_ host: Host) throws {
+        ports = try host.ports.map(\.tcp)
         prefix = "s\(Self.count.add(1, ordering: .relaxed).newValue)"
     }
 
@@ -238,8 +239,7 @@ struct Scene: ~Copyable {
 
     /// Returns a client whose socket is open and that has not sent CONNECT.
     func client(_ name: String = "a", _ version: ProtocolVersion = .v5) -> ScriptedClient {
-        ScriptedClient(
-            port: host.port, version: version, clientID: id(name))
+        ScriptedClient(port: ports.randomElement() ?? 0, version: version, clientID: id(name))
     }
 
     /// Returns a connected client. `expiry` applies to MQTT 5.0 only. With MQTT 3.x the session is
