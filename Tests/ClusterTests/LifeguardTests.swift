@@ -27,14 +27,14 @@ struct LifeguardTests {
     }
 
     @Test("an indirect prober sends a nack before the requester times out, and forwards a late ack")
-    func sendsNack() {
+    func sendsNack() throws {
         var peers = ScriptedPeers(peers: 3) { $0.probeInterval = .seconds(5) }
         let ping = peers.sendMessage(
             peers.head(.pingRequest, from: NodeID(1), number: 77), about: NodeID(2),
             at: ScriptedPeers.address(of: NodeID(2)))
         let nacks = peers.run(.milliseconds(200)).filter { $0.head.kind == .nack }
         #expect(nacks.map(\.head.number) == [77] && nacks.first?.about == NodeID(2))
-        guard let number = ping.first?.head.number else { return }
+        let number = try #require(ping.first).head.number
         let late = peers.sendMessage(
             peers.head(.ack, from: NodeID(2), number: number), about: NodeID(2))
         #expect(late.map(\.head.kind) == [.ack])

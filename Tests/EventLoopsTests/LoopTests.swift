@@ -231,7 +231,10 @@ struct LoopTests {
         let group = try LoopGroup(options: options, listeners: [.loopback]) {
             DrainingHandler($0)
         }
-        guard case .ip(let address) = group.addresses[0] else { return }
+        guard case .ip(let address) = group.addresses[0] else {
+            Issue.record("the listener has no IP address")
+            return
+        }
         let clients = (0..<20).map { _ in LoopbackClient(port: address.port) }
         for client in clients {
             while client.received.isEmpty, client.failure == nil { client.read() }

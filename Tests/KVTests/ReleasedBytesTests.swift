@@ -76,20 +76,30 @@ struct ReleasedBytesTests {
         return lines
     }
 
-    @Test(
-        "every supported cluster version is written with its released bytes",
-        arguments: VersionRange.supported.oldest.rawValue...VersionRange.supported.newest.rawValue)
-    func golden(number: UInt8) throws {
-        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .deletingLastPathComponent()
+    private static let writesData = ProcessInfo.processInfo.environment["APUS_WRITE_DATA"] != nil
+
+    private static func folder(_ number: UInt8) -> URL {
+        URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
             .appendingPathComponent("System/Compatibility/format-\(number)")
+    }
+
+    /// The supported versions, without a new one whose golden bytes `make data` has yet to write.
+    private static var releasedVersions: [UInt8] {
+        let supported = VersionRange.supported
+        return (supported.oldest.rawValue...supported.newest.rawValue).filter {
+            $0 <= ClusterVersion.rollingUpgrades.rawValue || writesData
+                || FileManager.default.fileExists(atPath: folder($0).path + "/golden.txt")
+        }
+    }
+
+    @Test(
+        "every released cluster version is written with its released bytes",
+        arguments: releasedVersions)
+    func golden(number: UInt8) throws {
+        let folder = Self.folder(number)
         let file = folder.appendingPathComponent("golden.txt")
         let samples = Self.samples(in: ClusterVersion(rawValue: number))
-        if !FileManager.default.fileExists(atPath: file.path) {
-            guard ProcessInfo.processInfo.environment["APUS_WRITE_DATA"] != nil else {
-                #expect(number > ClusterVersion.rollingUpgrades.rawValue, "\(file.path) is missing")
-                return print("skipped: cluster version \(number) is not released yet")
-            }
+        if Self.writesData, !FileManager.default.fileExists(atPath: file.path) {
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
             try (samples.joined(separator: "\n") + "\n").write(
                 to: file, atomically: true, encoding: .utf8)

@@ -124,13 +124,15 @@ struct ValidPacketTests {
         #expect(decodeOne(canonical, vector.options).size == canonical.count)
     }
 
+    private static func isCanonical(_ vector: Vector) -> Bool {
+        let other = ["3.1 ", "5 CONNACK", "DISCONNECT with properties"]
+        return vector.name != "PINGREQ" && !other.contains { vector.name.contains($0) }
+    }
+
     @Test(
         "packets in canonical form are re-encoded byte for byte",
-        arguments: publishes + subscriptions + others.filter { $0.name != "PINGREQ" })
+        arguments: (publishes + subscriptions + others).filter(isCanonical))
     func canonicalStays(vector: Vector) {
-        guard !vector.name.contains("3.1 "), !vector.name.contains("5 CONNACK"),
-            !vector.name.contains("DISCONNECT with properties")
-        else { return }
         #expect(decodeOne(vector.packet, vector.options).outcome == .packet(vector.packet))
     }
 }

@@ -6,7 +6,9 @@ import TestKit
 import Testing
 
 /// The brokers in these tests are short Perl scripts that only accept connections.
-@Suite(.serialized, .enabled(if: FileManager.default.fileExists(atPath: "/usr/bin/perl")))
+@Suite(
+    .serialized, .enabled(if: FileManager.default.fileExists(atPath: "/usr/bin/perl"), "needs perl")
+)
 struct ComparisonTests {
     static let listen = """
         my $s = IO::Socket::INET->new(LocalAddr => "127.0.0.1:$ARGV[0]", Listen => 9) or die $!; \
@@ -225,7 +227,9 @@ struct ComparisonTests {
         #expect(unsafeBitCast(now.__sigaction_handler.sa_handler, to: Int.self) == 0)
     }
 
-    @Test(.enabled(if: FileManager.default.fileExists(atPath: "/usr/sbin/mosquitto")))
+    @Test(
+        .enabled(
+            if: FileManager.default.fileExists(atPath: "/usr/sbin/mosquitto"), "needs mosquitto"))
     func `mosquitto starts from the example file`() throws {
         let file = try ComparisonFile.read(path: ComparisonFileTests.examplePath)
         let spec = try #require(file.brokers.first { $0.name == "mosquitto" })
@@ -248,7 +252,7 @@ struct ComparisonTests {
         #expect(CommandOutput.text(of: ["/nowhere/program"]) == nil)
     }
 
-    @Test(.enabled(if: CommandOutput.text(of: ["git", "--version"]) != nil))
+    @Test(.enabled(if: CommandOutput.text(of: ["git", "--version"]) != nil, "needs git"))
     func `the commit of a checkout is found, and marked if the tree is dirty`() throws {
         let directory = try TemporaryDirectory()
         #expect(SourceCommit.find(in: directory.path) == nil)

@@ -23,12 +23,13 @@ private final class LogOnFiles {
         try log.appendAndSync([batch])
     }
 
-    /// Returns nil if the file system refuses direct writes.
-    static func direct(segmentBytesMax: Int = 4 << 20) throws -> LogOnFiles? {
+    /// A log that writes directly pads its segment with zeros.
+    func writesDirectly() throws -> Bool { try disk.read(1).count > log.byteCount }
+
+    static func direct(segmentBytesMax: Int = 4 << 20) throws -> LogOnFiles {
         let files = try LogOnFiles(segmentBytesMax: segmentBytesMax)
-        if try files.disk.read(1).count > files.log.byteCount { return files }
-        print("skipped: the temporary directory does not support direct writes")
-        return nil
+        try #require(try files.writesDirectly())
+        return files
     }
 
     /// A batch with the next entry. None of its `size` bytes is zero.
@@ -55,10 +56,12 @@ struct DirectWriteTests {
 
     private static func ring() throws -> WriteRing? {
         let fabric = try MailFabric(workers: 1, ringCapacity: 2)
-        if let ring = WriteRing(waking: fabric.handles[0]) { return ring }
-        print("skipped: io_uring is not available")
-        return nil
+        return WriteRing(waking: fabric.handles[0])
     }
+
+    private static let needsDirectWrites = ConditionTrait.enabled(
+        if: try LogOnFiles().writesDirectly(), "needs a temporary directory with direct writes")
+    private static let needsRing = ConditionTrait.enabled(if: try ring() != nil, "needs io_uring")
 
     @Test(
         "any mix of direct and cached writes is read back",
@@ -83,9 +86,9 @@ struct DirectWriteTests {
         #expect(isSame && files.log.segmentCount > 1)
     }
 
-    @Test("zeros are written one step ahead, and removed when the log is closed")
+    @Test("zeros are written one step ahead, and removed when the log is closed", needsDirectWrites)
     func zeros() throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         let length = try files.disk.read(1).count
         #expect(length == LogLimits.zeroStepBytes + DirectWrite.blockBytes)
         for _ in 0..<20 { try files.log.appendAndSync([files.next(1_000)]) }
@@ -94,9 +97,11 @@ struct DirectWriteTests {
         #expect(try files.disk.read(1).count == files.log.byteCount)
     }
 
-    @Test("a torn direct write keeps earlier entries, whichever sectors reach the disk")
+    @Test(
+        "a torn direct write keeps earlier entries, whichever sectors reach the disk",
+        needsDirectWrites)
     func tornWrite() throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         // The new group's header starts 10 bytes before the end of the first block.
         let groupOverhead = 73
         try files.log.appendAndSync([files.next(4_086 - files.log.byteCount - groupOverhead)])
@@ -117,9 +122,11 @@ struct DirectWriteTests {
         }
     }
 
-    @Test("a flipped bit in the last group is damage, although zeros follow the group")
+    @Test(
+        "a flipped bit in the last group is damage, although zeros follow the group",
+        needsDirectWrites)
     func damageBeforeZeros() throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         let start = files.log.byteCount
         try files.log.appendAndSync([files.next(10)])
         let intact = Array(try files.disk.read(1).prefix(2_048))
@@ -130,9 +137,9 @@ struct DirectWriteTests {
         }
     }
 
-    @Test("a group is not staged after unsynced data, or if it is large")
+    @Test("a group is not staged after unsynced data, or if it is large", needsDirectWrites)
     func notStaged() throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         for size in [LogLimits.smallGroupBytesMax, 10] {
             let batch = files.next(size)
             #expect(files.log.stage([batch]) == nil)
@@ -143,29 +150,31 @@ struct DirectWriteTests {
 
     @Test(
         "a direct write that is short, cancelled or refused is repeated through the page cache",
+        needsDirectWrites,
         arguments: [0, 512, -EINVAL, -ECANCELED, -EAGAIN])
     func fallback(result: Int32) throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         #expect(files.log.stage([files.next(5_000)]) != nil)
         try files.log.finishStaged(result)
         try files.log.appendAndSync([files.next(10)])
         #expect(EntryLogTests.values(try files.inspect()) == files.values)
     }
 
-    @Test("a direct write that fails is reported", arguments: [EIO, ENOSPC])
+    @Test("a direct write that fails is reported", needsDirectWrites, arguments: [EIO, ENOSPC])
     func failure(code: Int32) throws {
-        guard let files = try LogOnFiles.direct() else { return }
+        let files = try LogOnFiles.direct()
         #expect(files.log.stage([files.next(10)]) != nil)
         let error = #expect(throws: StoreError.self) { try files.log.finishStaged(-code) }
         #expect(error?.kind == (code == EIO ? .inputOutput : .full))
         #expect(error?.path == files.disk.path(of: 1))
     }
 
-    @Test("the ring writes small groups and the thread the others, in one order")
+    @Test(
+        "the ring writes small groups and the thread the others, in one order", needsDirectWrites,
+        needsRing)
     func ringAndThread() throws {
-        guard let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19),
-            let ring = try Self.ring()
-        else { return }
+        let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19)
+        let ring = try #require(try Self.ring())
         let done = Guarded<[UInt64]>([])
         let writer = LogWriter(files.log, now: { .zero }) { batch in
             done.withLock { $0.append(batch.token) }
@@ -212,9 +221,12 @@ struct DirectWriteTests {
         return writer
     }
 
-    @Test("a stop waits for the ring's write, and then writes the queued batches")
+    @Test(
+        "a stop waits for the ring's write, and then writes the queued batches", needsDirectWrites,
+        needsRing)
     func stopWithWriteInFlight() throws {
-        guard let files = try LogOnFiles.direct(), let ring = try Self.ring() else { return }
+        let files = try LogOnFiles.direct()
+        let ring = try #require(try Self.ring())
         let done = CompletionCount()
         let writer = Self.idleWriter(files, ring, done)
         for _ in 0..<2 {
@@ -228,11 +240,12 @@ struct DirectWriteTests {
         #expect(EntryLogTests.values(try files.inspect()) == files.values)
     }
 
-    @Test("a compaction that the ring writes removes the covered segments")
+    @Test(
+        "a compaction that the ring writes removes the covered segments", needsDirectWrites,
+        needsRing)
     func compaction() throws {
-        guard let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19),
-            let ring = try Self.ring()
-        else { return }
+        let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19)
+        let ring = try #require(try Self.ring())
         for size in [400_000, 200_000] { try files.log.appendAndSync([files.next(size)]) }
         let writer = Self.idleWriter(files, ring, CompletionCount())
         let batch = LogBatch()

@@ -157,13 +157,11 @@ private final class SmallNode: LogPort, StateStorePort {
     }
 }
 
-@Suite("A disk that fills up while a node runs")
+@Suite("A disk that fills up while a node runs", SmallDisk.isAvailable)
 struct FullDiskTests {
     @Test("a full disk stops the node with a disk-full error and loses no acknowledged write")
     func losesNothing() throws {
-        guard let disk = try SmallDisk(bytes: 24 << 20) else {
-            return print("skipped: no small disk can be mounted here")
-        }
+        let disk = try #require(try SmallDisk(bytes: 24 << 20))
         let filler = disk.path + "/filler"
         try Data(count: 12 << 20).write(to: URL(fileURLWithPath: filler))
         var random = SeededRandom(seed: 4)

@@ -89,6 +89,10 @@ final class SmallDisk {
     let directory: TemporaryDirectory
     var path: String { directory.path }
 
+    /// Skips a test if this process may not mount a file system.
+    static let isAvailable = ConditionTrait.enabled(
+        if: try SmallDisk(bytes: 1 << 20) != nil, "needs permission to mount a tmpfs")
+
     init?(bytes: Int, options: String = "") throws {
         directory = try TemporaryDirectory("disk")
         guard Self.run("mount", "-t", "tmpfs", "-o", "size=\(bytes)" + options, "none", path) else {
@@ -111,13 +115,11 @@ final class SmallDisk {
     }
 }
 
-@Suite("A real disk that is full or read-only")
+@Suite("A real disk that is full or read-only", SmallDisk.isAvailable)
 struct SmallDiskTests {
     @Test("a full disk is distinguished from other errors, and stored data is kept")
     func full() throws {
-        guard let disk = try SmallDisk(bytes: 4 << 20) else {
-            return print("skipped: no small disk can be mounted here")
-        }
+        let disk = try #require(try SmallDisk(bytes: 4 << 20))
         let files = FileDisk(folder: disk.path)
         let (log, _) = try EntryLog.open(
             files, as: EntryLogTests.identity, segmentBytesMax: 1 << 20)
@@ -146,9 +148,7 @@ struct SmallDiskTests {
 
     @Test("a checkpoint that does not fit changes nothing, and a smaller one succeeds afterwards")
     func fullState() throws {
-        guard let disk = try SmallDisk(bytes: 4 << 20) else {
-            return print("skipped: no small disk can be mounted here")
-        }
+        let disk = try #require(try SmallDisk(bytes: 4 << 20))
         let store = try RocksStateStore(disk.path + "/state")
         var random = SeededRandom(seed: 1)
         func ingest(_ count: UInt8) throws {
@@ -172,9 +172,8 @@ struct SmallDiskTests {
 
     @Test("a read-only disk is reported as read-only")
     func readOnly() throws {
-        guard let disk = try SmallDisk(bytes: 4 << 20), disk.remountReadOnly() else {
-            return print("skipped: no small disk can be mounted here")
-        }
+        let disk = try #require(try SmallDisk(bytes: 4 << 20))
+        try #require(disk.remountReadOnly())
         for path in [disk.path, disk.path + "/data"] {
             let error = #expect(throws: StoreError.self) {
                 try DataDirectory(path, newNode: NodeID(1), process: 1)

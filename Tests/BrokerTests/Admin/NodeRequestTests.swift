@@ -175,11 +175,11 @@ struct NodeRequestTests {
     }
 
     @Test("another tenant's retained message is not found")
-    func otherTenant() {
+    func otherTenant() throws {
         let (_, admin, _) = serving(7)
         let request = publish("r", "x") { $0.retain = true }
         #expect(admin.ask(request) == .published(.noMatchingSubscribers))
-        guard let other = TenantName("other") else { return }
+        let other = try #require(TenantName("other"))
         let topic = Array("r".utf8)
         #expect(admin.ask(.retainedShow(other, topic: topic)) == .refused(.notFound))
         #expect(admin.ask(.retainedClear(other, topic: topic)) == .refused(.notFound))
@@ -256,12 +256,11 @@ struct NodeRequestTests {
         session is removed
         """
     )
-    func disconnects() {
+    func disconnects() throws {
         let (rig, admin, clients) = serving(10)
         for client in [clients[0], clients[2]] {
-            guard let session = session(admin, client.clientID),
-                let (name, position) = connectionName(session)
-            else { return }
+            let session = try #require(self.session(admin, client.clientID))
+            let (name, position) = try #require(connectionName(session))
             #expect(admin.ask(.disconnect(name), worker: position) == .done)
             #expect(rig.settle(clients) { client.link == nil })
             #expect(client.disconnect?.reasonCode == .administrativeAction)
@@ -292,13 +291,12 @@ struct NodeRequestTests {
         a subscription on behalf of a clean or persistent session delivers, is listed and can be \
         removed
         """)
-    func subscribesOnBehalf() {
+    func subscribesOnBehalf() throws {
         let (rig, admin, clients) = serving(12)
         let options = SubscriptionOptions(rawValue: 1)
         for client in [clients[0], clients[2]] {
-            guard let session = session(admin, client.clientID),
-                let (name, position) = connectionName(session)
-            else { return }
+            let session = try #require(self.session(admin, client.clientID))
+            let (name, position) = try #require(connectionName(session))
             let wanted = AdminSubscription(
                 filter: Array("on/behalf/#".utf8), options: options, subscriptionID: 5)
             func subscribe() -> AdminResponse? {
