@@ -14,6 +14,8 @@ final class AuthDispatcher: Sendable {
     /// `authoriser`, if it is the built-in one. Its epoch is read in every turn, and a call through
     /// the protocol would copy the existential each time.
     private let builtIn: AccessControl?
+    /// Whether `authoriser` is set. Testing that optional would copy it too.
+    private let hasAuthoriser: Bool
     let results: CompletionQueue<AuthenticationResult>
     let verdicts: CompletionQueue<AccessVerdict>
 
@@ -22,6 +24,7 @@ final class AuthDispatcher: Sendable {
         self.authenticator = authenticator
         self.authoriser = authoriser
         builtIn = authoriser as? AccessControl
+        hasAuthoriser = authoriser != nil
         results = CompletionQueue(loops: workers)
         verdicts = CompletionQueue(loops: workers)
     }
@@ -65,5 +68,8 @@ final class AuthDispatcher: Sendable {
         }
     }
 
-    var authoriserEpoch: UInt64 { builtIn?.epoch ?? authoriser?.epoch ?? 0 }
+    var authoriserEpoch: UInt64 {
+        guard hasAuthoriser else { return 0 }
+        return builtIn?.epoch ?? authoriser?.epoch ?? 0
+    }
 }

@@ -21,10 +21,27 @@ package struct FixedHeader: Equatable, Sendable {
         self.body = body
     }
 
-    @inlinable
+    @inlinable @inline(__always)
     package var type: PacketType {
-        // Framing has rejected type 0, the only value without a case.
-        PacketType(rawValue: UInt8(truncatingIfNeeded: bits &>> 4) & 0x0F) ?? .pingreq
+        // The synthesized `PacketType(rawValue:)` would be a call into this module for each packet.
+        switch bits &>> 4 & 0x0F {
+        case 1: .connect
+        case 2: .connack
+        case 3: .publish
+        case 4: .puback
+        case 5: .pubrec
+        case 6: .pubrel
+        case 7: .pubcomp
+        case 8: .subscribe
+        case 9: .suback
+        case 10: .unsubscribe
+        case 11: .unsuback
+        case 12: .pingreq
+        case 13: .pingresp
+        case 14: .disconnect
+        // Framing has rejected type 0, so this is type 15.
+        default: .auth
+        }
     }
     /// Bits 3 to 0 of the first byte.
     @inlinable

@@ -88,7 +88,7 @@ extension Worker {
         let isShared = isFanOut || message.original.variant == variant
         let isWritten =
             isShared && isPlain && message.payload.count < WorkerLimits.sharedPayloadMin
-            ? writeCopy(message, options, variant, expiry, session)
+            ? writeCopy(&message, options, variant, expiry, session)
             : writeUnshared(&message, options, expiry, version, session)
         guard isWritten else { return false }
         recordPushed(message, options, session)
@@ -103,10 +103,10 @@ extension Worker {
     /// Copies the shared frame of the receiver's variant to its output and fills in its packet id.
     @inline(__always)
     func writeCopy(
-        _ message: borrowing Message, _ options: Delivery, _ variant: Int, _ expiry: UInt32?,
+        _ message: inout Message, _ options: Delivery, _ variant: Int, _ expiry: UInt32?,
         _ session: SessionHandle
     ) -> Bool {
-        let frame = locateFrame(variant, message, options, expiry, session)
+        let frame = locateFrame(variant, &message, options, expiry, session)
         guard frame.count <= Int(session.pointee.packetSizeMax) else {
             dropOversize(message, session)
             return false
@@ -127,7 +127,7 @@ extension Worker {
     /// once for all receivers.
     @inline(__always)
     func locateFrame(
-        _ variant: Int, _ message: borrowing Message, _ options: Delivery, _ expiry: UInt32?,
+        _ variant: Int, _ message: inout Message, _ options: Delivery, _ expiry: UInt32?,
         _ session: SessionHandle
     ) -> BorrowedFrame {
         if message.original.variant == variant {

@@ -10,7 +10,7 @@ import Policy
 /// turn's mail, and persistent sessions get one command per range.
 extension Worker {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
-        recordDisted(message, plan)
+        recordDisted(&message, plan)
         guard !plan.isEmpty else {
             if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
             finish(origin, .noMatchingSubscribers)
@@ -135,7 +135,7 @@ extension Worker {
             if variant != frame.variant {
                 let delivery = Delivery(
                     qos: qos, retain: retain, subscriptionIDs: SubscriptionIDs())
-                frame = locateFrame(variant, message, delivery, nil, session)
+                frame = locateFrame(variant, &message, delivery, nil, session)
             }
             guard frame.count <= Int(session.pointee.packetSizeMax) else {
                 dropOversize(message, session)

@@ -80,7 +80,7 @@ extension Worker {
 
     /// Records that a message's receivers have been determined.
     @inline(__always)
-    func recordDisted(_ message: borrowing Message, _ plan: RoutePlan) {
+    func recordDisted(_ message: inout Message, _ plan: RoutePlan) {
         if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
         events.count(.disted, message.tenant)
         if tenants.isAnyDebugged { describeDist(message, plan) }

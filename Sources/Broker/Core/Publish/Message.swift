@@ -7,6 +7,9 @@ import Policy
 ///
 /// It refers to a packet in the receive buffer or to a message record (from mail or the store).
 /// When something needs to keep the message, `record()` encodes it as a record, at most once.
+///
+/// Passing an `inout` message on as `borrowing` copies its 160 bytes. Functions that run for every
+/// message and rarely need more than a field therefore take it `inout`, although they only read it.
 struct Message: ~Copyable {
     /// The topic name, including its two length bytes.
     var topic: UnsafeRawBufferPointer
@@ -51,6 +54,7 @@ struct Message: ~Copyable {
     deinit { encoded?.release() }
 
     /// The topic name without its length prefix.
+    @inline(__always)
     var topicName: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: topic[2...])
     }
@@ -59,6 +63,7 @@ struct Message: ~Copyable {
     var topicText: String { String(decoding: topicName, as: UTF8.self) }
 
     /// Seconds left at `now`, rounded up; nil without expiry, 0 once expired [MQTT-3.3.2-6].
+    @inline(__always)
     func remainingSeconds(_ now: WallTime) -> UInt32? {
         guard let expirySeconds else { return nil }
         let end = publishedAt.advanced(bySeconds: UInt64(expirySeconds))
@@ -67,6 +72,7 @@ struct Message: ~Copyable {
         return UInt32(truncatingIfNeeded: min(left, UInt64(expirySeconds)))
     }
 
+    @inline(__always)
     private var encoding: MessageRecordEncoding {
         MessageRecordEncoding(
             MessageRecordFields(

@@ -124,36 +124,40 @@ extension Worker {
         var batch = PublishBatch(end: start.offset)
         var header = start.header
         let readAt = LatencyMetrics.stamp(now)
-        // A packet with the topic that was accepted last.
-        var model = run.first
-        while batch.count < countMax, header.totalSize <= sizeMax,
-            batch.end &+ header.totalSize <= endMax
-        {
-            guard let packet = PublishPacket.decode(header, bytes, version, like: model) else {
-                // Try once more with the packet's own topic, unless that has just been tried.
-                guard model.topic.offset != header.body.offset &+ 2,
-                    let topic = batchTopic(of: header, bytes, session)
-                else { break }
-                model.topic = topic
-                continue
-            }
-            if qos != .atMostOnce {
-                let isPassed = session.pointee.windows.passInbound(
-                    packetID: packet.packetID, qos: qos, isDone: !waits, readAt: readAt)
-                guard isPassed else { break }
-                packetIDOffsets[batch.count] = packet.topic.end &- start.offset
-            }
-            batch.count &+= 1
-            batch.end &+= header.totalSize
-            batch.packetSize = max(batch.packetSize, header.totalSize)
-            guard batch.end < bytes.byteCount,
-                case .frame(let next) = FixedHeader.decode(
-                    bytes, offset: batch.end, maximumPacketSize: start.packetSizeMax),
-                next.type == .publish
-            else { break }
-            header = next
+        @inline(__always)
+        func hasRoom() -> Bool {
+            batch.count < countMax && header.totalSize <= sizeMax
+                && batch.end &+ header.totalSize <= endMax
         }
-        return batch
+        guard hasRoom() else { return batch }
+        // A packet with the topic that was accepted last. It is constant in the inner loop, so that
+        // what follows from it is computed once for each topic.
+        var model = run.first
+        while true {
+            while let packet = PublishPacket.decode(header, bytes, version, like: model) {
+                if qos != .atMostOnce {
+                    let isPassed = session.pointee.windows.passInbound(
+                        packetID: packet.packetID, qos: qos, isDone: !waits, readAt: readAt)
+                    guard isPassed else { return batch }
+                    packetIDOffsets[batch.count] = packet.topic.end &- start.offset
+                }
+                batch.count &+= 1
+                batch.end &+= header.totalSize
+                batch.packetSize = max(batch.packetSize, header.totalSize)
+                guard batch.end < bytes.byteCount,
+                    case .frame(let next) = FixedHeader.decode(
+                        bytes, offset: batch.end, maximumPacketSize: start.packetSizeMax),
+                    next.type == .publish
+                else { return batch }
+                header = next
+                guard hasRoom() else { return batch }
+            }
+            // Try once more with the packet's own topic, unless that has just been tried.
+            guard model.topic.offset != header.body.offset &+ 2,
+                let topic = batchTopic(of: header, bytes, session)
+            else { return batch }
+            model.topic = topic
+        }
     }
 
     private func publishRoom(_ qos: QoS, waits: Bool, _ session: SessionHandle) -> Int {

@@ -15,14 +15,15 @@ extension Worker {
     /// topic is being committed.
     @inline(__always)
     func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        retainOrder.isEmpty ? false : isRetaining(message, origin)
+        !retainOrder.isEmpty && isRetaining(message.topicName, queueKey(message, origin))
     }
 
-    private func isRetaining(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        retainOrder.isCommitting(hash.hash(message.topicName), queueKey(message, origin))
+    private func isRetaining(_ topic: UnsafeRawBufferPointer, _ key: RetainQueueKey) -> Bool {
+        retainOrder.isCommitting(hash.hash(topic), key)
     }
 
     /// An outbox counts as a separate publisher: its messages are ordered only among themselves.
+    @inline(__always)
     private func queueKey(
         _ message: borrowing Message, _ origin: PublishOrigin
     ) -> RetainQueueKey {

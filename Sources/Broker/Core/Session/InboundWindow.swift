@@ -11,15 +11,18 @@ import MQTT
 /// Owned by its session. [MQTT-4.6.0-2] requires this order for PUBACKs, and [MQTT-4.6.0-3] for
 /// PUBRECs. The caller bounds the number of entries by the Receive Maximum.
 package struct InboundWindow: ~Copyable {
-    /// One unacknowledged QoS 1 or 2 PUBLISH.
+    /// One unacknowledged QoS 1 or 2 PUBLISH. It has eight bytes, so that `RingQueue` keeps the
+    /// buffer for 32 of them between reads.
     package struct Entry: BitwiseCopyable {
-        package var packetID: UInt16
-        package var qos: QoS
-        /// Valid only once `isDone` is true.
-        package var reasonCode: ReasonCode
-        package var isDone: Bool
         /// When the PUBLISH was read; see `LatencyMetrics.stamp`.
         var readAt: UInt32
+        package var packetID: UInt16
+        package var qos: QoS
+        fileprivate var outcome: ReasonCode?
+
+        package var isDone: Bool { outcome != nil }
+        /// Valid only once `isDone` is true.
+        package var reasonCode: ReasonCode { outcome ?? .success }
     }
 
     private var entries = RingQueue<Entry>()
@@ -53,15 +56,14 @@ package struct InboundWindow: ~Copyable {
     /// Adds a PUBLISH and returns its serial, or nil for a QoS 2 duplicate. For a duplicate,
     /// `isAnswered` tells whether PUBREC must be sent now or will be sent when the first copy is
     /// done.
+    @inline(__always)
     package mutating func open(packetID: UInt16, qos: QoS, readAt: UInt32 = 0) -> UInt32? {
         if qos == .exactlyOnce {
             guard unreleased.insert(packetID) else { return nil }
         } else {
             openQoS1 += 1
         }
-        entries.append(
-            Entry(packetID: packetID, qos: qos, reasonCode: .success, isDone: false, readAt: readAt)
-        )
+        entries.append(Entry(readAt: readAt, packetID: packetID, qos: qos, outcome: nil))
         return nextSerial &- 1
     }
 
@@ -81,8 +83,7 @@ package struct InboundWindow: ~Copyable {
         if isDone, isEmpty { return true }
         if qos == .atLeastOnce { openQoS1 += 1 }
         entries.append(
-            Entry(
-                packetID: packetID, qos: qos, reasonCode: .success, isDone: isDone, readAt: readAt))
+            Entry(readAt: readAt, packetID: packetID, qos: qos, outcome: isDone ? .success : nil))
         return true
     }
 
@@ -114,8 +115,7 @@ package struct InboundWindow: ~Copyable {
     package mutating func complete(_ serial: UInt32, _ reasonCode: ReasonCode) {
         let position = Int(serial &- base)
         guard position < entries.count else { return }
-        entries[position].reasonCode = reasonCode
-        entries[position].isDone = true
+        entries[position].outcome = reasonCode
     }
 
     /// Removes and returns the oldest entry if it is done, so that its acknowledgement can be sent.
