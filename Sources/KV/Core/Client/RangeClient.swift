@@ -194,8 +194,8 @@ package final class RangeClient {
     /// Sends the requests collected in this turn and those due for a resend.
     package func flush(_ sendBuffer: SendBuffer, now: Instant) {
         guard !dirty.isEmpty else { return }
-        let work = dirty
-        dirty.removeAll(keepingCapacity: true)
+        var work: [ClientRoute] = []
+        swap(&work, &dirty)
         for route in work {
             route.isDirty = false
             if !route.queries.isEmpty, let home = routeReplica(of: route.descriptor.id, at: now) {
@@ -210,6 +210,10 @@ package final class RangeClient {
             sendBatches(of: route, to: leader, sendBuffer, now)
             sendQueries(of: route, to: leader, sendBuffer)
         }
+        guard dirty.isEmpty else { return }
+        // Keep the buffer, so that the next turn allocates none.
+        work.removeAll(keepingCapacity: true)
+        dirty = work
     }
 
     /// The replica of a `dist` range that serves this worker's queries, or nil for the leader.

@@ -134,6 +134,7 @@ struct Checkpointer: ~Copyable {
 
     // MARK: Writing checkpoints
 
+    @inline(__always)
     var layerBytes: Int { layers.reduce(0) { $0 + $1.byteCount } }
 
     /// Whether a checkpoint is being written.

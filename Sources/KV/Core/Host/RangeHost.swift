@@ -255,8 +255,8 @@ package final class RangeHost {
 
     private func work() {
         var budget = RangeLimits.appliedPerTurn
-        let work = active
-        active.removeAll(keepingCapacity: true)
+        var work: [RangeReplica] = []
+        swap(&work, &active)
         // The replica that exhausts the budget goes last in the next turn.
         var last: RangeReplica?
         for replica in work {
@@ -285,6 +285,10 @@ package final class RangeHost {
             if isServed, budget <= 0 { last = replica } else { activate(replica) }
         }
         if let last { activate(last) }
+        guard active.isEmpty else { return }
+        // Keep the buffer, so that the next turn allocates none.
+        work.removeAll(keepingCapacity: true)
+        active = work
     }
 
     /// When `turn` should next be called if nothing arrives. May be too early, but is never too
