@@ -220,6 +220,7 @@ extension RouteTable {
 
     /// Whether the tail of a filter (empty, or "/" followed by levels) matches the rest of a topic.
     /// `start` is the offset of the topic's next level, or past the end if no level is left.
+    @inline(__always)
     private func tailMatches(
         _ tail: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer, from start: Int
     ) -> Bool {

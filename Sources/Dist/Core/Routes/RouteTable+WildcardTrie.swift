@@ -44,6 +44,7 @@ extension RouteTable {
         part(leaf, Leaf.name + half(leaf, Leaf.nameCount), half(leaf, Leaf.tailCount))
     }
 
+    @inline(__always)
     func findChild(
         _ branch: UInt32, _ name: UnsafeRawBufferPointer, _ levelHash: UInt64
     ) -> UInt32 {

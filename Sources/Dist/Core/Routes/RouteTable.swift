@@ -127,6 +127,7 @@ struct RouteTable: ~Copyable {
         var isHash = false
     }
 
+    @inline(__always)
     func tenantRoot(_ tenant: UnsafeRawBufferPointer) -> UInt32 {
         let tag = UInt32(truncatingIfNeeded: hasher.hash(tenant))
         var position = Int(tag)
@@ -148,6 +149,7 @@ struct RouteTable: ~Copyable {
         UInt32(truncatingIfNeeded: hasher.hash(filter, salt: UInt64(root)))
     }
 
+    @inline(__always)
     func findExact(_ root: UInt32, _ filter: UnsafeRawBufferPointer) -> UInt32 {
         let tag = exactTag(root, filter)
         var position = Int(tag)
