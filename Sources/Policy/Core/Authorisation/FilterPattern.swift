@@ -74,6 +74,7 @@ package struct FilterPattern: Equatable, Sendable {
     }
 
     /// Returns whether `topic` matches the pattern bytes after substituting this client's names.
+    @inline(__always)
     static func matches(
         _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, gap: Gap,
         coversDollarTopics: Bool
@@ -85,6 +86,7 @@ package struct FilterPattern: Equatable, Sendable {
         return walk(pattern, topic, client, gap)
     }
 
+    @inline(__always)
     private static func walk(
         _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, _ gap: Gap
     ) -> Bool {
@@ -198,11 +200,10 @@ package struct AccessIdentity: ~Copyable {
     func isPrefix(_ mark: UInt8, of topic: RawSpan, at offset: inout Int) -> Bool {
         let name = bytes(mark)
         guard topic.byteCount &- offset >= name.count else { return false }
-        for index in 0..<name.count {
-            let byte = topic.unsafeLoad(
-                fromUncheckedByteOffset: offset &+ index, as: UInt8.self)
-            if byte != name[index] { return false }
+        let isEqual = topic.withUnsafeBytes {
+            equalBytes(name, UnsafeRawBufferPointer(rebasing: $0[offset..<offset &+ name.count]))
         }
+        guard isEqual else { return false }
         offset &+= name.count
         return true
     }
