@@ -1,27 +1,23 @@
 import Foundation
-import TestKit
 import Testing
 
 /// Replays scripts. A script has commands, each followed by a `----` line and the transcript that
 /// the command must produce byte for byte.
 ///
-/// The shared scripts are in `../shared/raft-scripts`, or in the directory that `APUS_RAFT_SCRIPTS`
-/// names. `APUS_RAFT_DIFF=1` prints every difference line by line. `APUS_WRITE_SCRIPTS=1`
-/// overwrites the transcripts in this project's own scripts with the actual output. Review the diff
-/// before you commit it.
+/// The project's scripts are in `Scripts`. `APUS_RAFT_SCRIPTS` may name a directory with more.
+/// `APUS_RAFT_DIFF=1` prints every difference line by line. `APUS_WRITE_SCRIPTS=1` overwrites the
+/// transcripts in the project's scripts with the actual output. Review the diff before you commit
+/// it.
 struct ScriptTests {
     private static let environment = ProcessInfo.processInfo.environment
 
-    private static var sharedFolder: URL? {
-        environment["APUS_RAFT_SCRIPTS"].map { URL(fileURLWithPath: $0) }
-            ?? SharedFiles.require("raft-scripts")
-    }
-
-    @Test("the shared scripts produce their expected transcripts")
-    func commonScripts() throws {
-        guard let folder = Self.sharedFolder else { return }
-        let files = scripts(below: folder)
-        #expect(!files.isEmpty, "no scripts in \(folder.path)")
+    @Test(
+        "external scripts produce their expected transcripts",
+        .enabled(if: environment["APUS_RAFT_SCRIPTS"] != nil, "APUS_RAFT_SCRIPTS is not set"))
+    func externalScripts() throws {
+        let path = try #require(Self.environment["APUS_RAFT_SCRIPTS"])
+        let files = scripts(below: URL(fileURLWithPath: path))
+        #expect(!files.isEmpty, "no scripts in \(path)")
         let equal = try files.count { try isEqual($0) }
         print("scripts replayed: \(files.count), equal: \(equal)")
         #expect(equal == files.count)

@@ -55,10 +55,4 @@ struct TestKitTests {
         child.send(signal: 9)
         #expect(child.waitForExit() == -9)
     }
-
-    @Test("a missing shared file is reported as missing")
-    func sharedFiles() {
-        #expect(SharedFiles.require("no-such-folder-\(UUID().uuidString)") == nil)
-        #expect(!SharedFiles.has("no-such-folder-\(UUID().uuidString)"))
-    }
 }

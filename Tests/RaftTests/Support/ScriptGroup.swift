@@ -49,8 +49,8 @@ final class ScriptReplica {
 
 /// A Raft group driven by a script: its replicas, its in-flight messages and its transcript output.
 ///
-/// The commands and their effects are those of the shared scripts. `wake`, `read` and `quiescence`
-/// are this project's additions.
+/// The commands and their effects are those of the common format that `ScriptFile` parses. `wake`,
+/// `read` and `quiescence` are this project's additions.
 final class ScriptGroup {
     var replicas: [ScriptReplica] = []
     var messages: [RaftMessage] = []

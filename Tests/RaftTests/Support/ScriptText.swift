@@ -1,6 +1,6 @@
 import Raft
 
-/// Formats states, entries and messages as in the transcripts of the shared scripts.
+/// Formats states, entries and messages for the transcripts of scripts.
 enum ScriptText {
     static func text(_ ready: Ready) -> String {
         var text = ""
