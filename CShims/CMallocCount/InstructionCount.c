@@ -6,11 +6,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#if defined(__has_include)
-#if __has_include(<valgrind/callgrind.h>)
-#include <valgrind/callgrind.h>
-#define HAS_CALLGRIND 1
-#endif
+#if !defined(__x86_64__) && __has_include(<valgrind/valgrind.h>)
+#include <valgrind/valgrind.h>
 #endif
 
 int CMallocCount_openInstructions(void) {
@@ -30,18 +27,34 @@ uint64_t CMallocCount_readInstructions(int counter) {
     return value;
 }
 
-#ifdef HAS_CALLGRIND
+// The numbers of callgrind's client requests.
+enum {
+    REQUEST_BASE = 'C' << 24 | 'T' << 16,
+    REQUEST_DUMP = REQUEST_BASE + 3,
+    REQUEST_START = REQUEST_BASE + 4,
+    REQUEST_STOP = REQUEST_BASE + 5,
+};
 
-bool CMallocCount_isUnderCallgrind(void) { return RUNNING_ON_VALGRIND != 0; }
-void CMallocCount_startInstrumentation(void) { CALLGRIND_START_INSTRUMENTATION; }
-void CMallocCount_stopInstrumentation(void) { CALLGRIND_STOP_INSTRUMENTATION; }
-void CMallocCount_dump(const char *name) { CALLGRIND_DUMP_STATS_AT(name); }
-
+// On x86-64 this needs no header of valgrind's. A build would otherwise count nothing if valgrind
+// was installed after it, because nothing causes this file to be compiled again.
+static void request(uintptr_t number, const void *argument) {
+#if defined(__x86_64__)
+    // Valgrind recognizes these instructions, which have no effect on a real processor.
+    volatile uintptr_t words[6] = {number, (uintptr_t)argument};
+    uintptr_t result = 0;
+    __asm__ volatile("rolq $3, %%rdi; rolq $13, %%rdi; rolq $61, %%rdi; rolq $51, %%rdi;"
+                     "xchgq %%rbx, %%rbx"
+                     : "+d"(result)
+                     : "a"(words)
+                     : "cc", "memory");
+#elif defined(VALGRIND_DO_CLIENT_REQUEST_STMT)
+    VALGRIND_DO_CLIENT_REQUEST_STMT(number, argument, 0, 0, 0, 0);
 #else
-
-bool CMallocCount_isUnderCallgrind(void) { return false; }
-void CMallocCount_startInstrumentation(void) {}
-void CMallocCount_stopInstrumentation(void) {}
-void CMallocCount_dump(const char *name) { (void)name; }
-
+    (void)number;
+    (void)argument;
 #endif
+}
+
+void CMallocCount_startInstrumentation(void) { request(REQUEST_START, NULL); }
+void CMallocCount_stopInstrumentation(void) { request(REQUEST_STOP, NULL); }
+void CMallocCount_dump(const char *name) { request(REQUEST_DUMP, name); }

@@ -29,8 +29,7 @@ package struct Baseline: Equatable, Sendable {
         for line in text.split(separator: "\n") where !line.hasPrefix("#") {
             let words = line.split(separator: " ")
             if words.isEmpty { continue }
-            let numbers = words.dropFirst().map { Double($0) }
-            guard let cost = cost(numbers), words.count == 6 else {
+            guard let cost = cost(Array(words.dropFirst())) else {
                 faults.append("cannot parse line: \(line)")
                 continue
             }
@@ -42,9 +41,10 @@ package struct Baseline: Equatable, Sendable {
     }
 
     /// A dash means that instructions were not counted.
-    private static func cost(_ numbers: [Double?]) -> Cost? {
-        guard numbers.count == 5, let mallocs = numbers[1], let bytes = numbers[2],
-            let retains = numbers[3], let releases = numbers[4]
+    private static func cost(_ words: [Substring]) -> Cost? {
+        let numbers = words.map { Double($0).flatMap { $0.isFinite ? $0 : nil } }
+        guard numbers.count == 5, numbers[0] != nil || words[0] == "-", let mallocs = numbers[1],
+            let bytes = numbers[2], let retains = numbers[3], let releases = numbers[4]
         else { return nil }
         return Cost(
             instructions: numbers[0], mallocs: mallocs, bytes: bytes, retains: retains,
@@ -62,8 +62,11 @@ package struct Baseline: Equatable, Sendable {
             guard value > limit * (1 + tolerance.share) + tolerance.plus else { return }
             found.append("\(Output.plain(value)) \(what) above \(Output.plain(limit))")
         }
-        if let value = measured.instructions, let limit = ceiling.instructions {
-            hold("instructions", value, limit, Tolerance.instructions)
+        switch (measured.instructions, ceiling.instructions) {
+        case (let value?, let limit?): hold("instructions", value, limit, Tolerance.instructions)
+        case (nil, .some): found.append("instructions were not counted")
+        case (.some, nil): found.append("no ceiling for instructions; run make bench-baselines")
+        case (nil, nil): break
         }
         hold("mallocs", measured.mallocs, ceiling.mallocs, Tolerance.mallocs)
         hold("bytes", measured.bytes, ceiling.bytes, Tolerance.bytes)
@@ -75,9 +78,8 @@ package struct Baseline: Equatable, Sendable {
     /// Whether the ceiling is so far above the measured cost that it should be lowered.
     package func isTooLoose(to measured: Cost, of name: String) -> Bool {
         guard let ceiling = ceilings[name] else { return false }
-        var strict = Baseline([(name, measured)])
-        if measured.instructions == nil { strict.ceilings[name]?.instructions = nil }
-        return !strict.exceeded(by: ceiling, of: name).isEmpty
+        return exceeded(by: measured, of: name).isEmpty
+            && !Baseline([(name, measured)]).exceeded(by: ceiling, of: name).isEmpty
     }
 
     /// Formats the table, with its rows in the given order.
@@ -85,16 +87,17 @@ package struct Baseline: Equatable, Sendable {
         let titles = ["scenario", "instructions", "mallocs", "bytes", "retains", "releases"]
         var text = heading.split(separator: "\n").map { "# \($0)\n" }.joined()
         text += "#\n" + row(["# " + titles[0]] + titles.dropFirst())
-        for (name, cost) in measured {
-            text += row([
-                name, cost.instructions.map { Output.plain(max(0, $0), decimals: 1) } ?? "-",
-                Output.plain(max(0, cost.mallocs), decimals: 3),
-                Output.plain(max(0, cost.bytes), decimals: 1),
-                Output.plain(max(0, cost.retains), decimals: 3),
-                Output.plain(max(0, cost.releases), decimals: 3),
-            ])
-        }
-        return text
+        return text + measured.map { row($0.name, $0.cost) }.joined()
+    }
+
+    static func row(_ name: String, _ cost: Cost) -> String {
+        row([
+            name, cost.instructions.map { Output.plain(max(0, $0), decimals: 1) } ?? "-",
+            Output.plain(max(0, cost.mallocs), decimals: 3),
+            Output.plain(max(0, cost.bytes), decimals: 1),
+            Output.plain(max(0, cost.retains), decimals: 3),
+            Output.plain(max(0, cost.releases), decimals: 3),
+        ])
     }
 
     private static func row(_ cells: [String]) -> String {

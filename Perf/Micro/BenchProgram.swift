@@ -6,13 +6,17 @@ enum BenchProgram {
     static let baselinePath = "Perf/Baselines/micro.txt"
 
     static func run(_ arguments: [String]) {
+        // Timers then fire at the same points of every run, however busy the machine is.
+        CMallocCount_useVirtualClock(true)
         let rest = Array(arguments.dropFirst())
         switch arguments.first {
         case nil: list()
         case "all": report(ScenarioTable.all)
         case "count": count(rest)
-        case "counted": Callgrind.runCounted(named(rest))
-        case "instructions": instructions(rest)
+        case "counted":
+            CountedRun.runChildren(
+                countingInstructions: rest.first == "instructions", prefix: rest.last ?? "")
+        case "instructions": _ = measure(prefix: rest.first ?? "")
         case "check": exit(check(path(rest)) ? 0 : 1)
         case "baselines": exit(write(path(rest)) ? 0 : 1)
         case .some(let prefix): report(beginning(with: prefix))
@@ -29,7 +33,7 @@ enum BenchProgram {
     }
 
     private static func beginning(with prefix: String) -> [Scenario] {
-        let chosen = ScenarioTable.all.filter { $0.name.hasPrefix(prefix) }
+        let chosen = ScenarioTable.named(prefix: prefix)
         guard !chosen.isEmpty else {
             Output.line("no scenario name begins with \(prefix)")
             exit(2)
@@ -37,15 +41,11 @@ enum BenchProgram {
         return chosen
     }
 
-    private static func named(_ names: [String]) -> [Scenario] {
-        names.compactMap { name in ScenarioTable.all.first { $0.name == name } }
-    }
-
     /// For running callgrind manually, to see where instructions are spent: `valgrind
     /// --tool=callgrind --instr-atstart=no apus-bench count NAME N`.
     private static func count(_ arguments: [String]) {
         guard arguments.count == 2, let number = Int(arguments[1]),
-            let scenario = named([arguments[0]]).first
+            let scenario = ScenarioTable.all.first(where: { $0.name == arguments[0] })
         else {
             Output.line("apus-bench count NAME N")
             exit(2)
@@ -83,29 +83,16 @@ enum BenchProgram {
         ].map { Output.right($0, 13) }.joined()
     }
 
-    private static func instructions(_ arguments: [String]) {
-        let scenarios = arguments.first.map(beginning(with:)) ?? ScenarioTable.all
-        guard let counted = Callgrind.instructions(scenarios) else {
-            Output.line("valgrind is not installed or failed")
-            exit(2)
-        }
-        for scenario in scenarios {
-            let text = counted[scenario.name].map { Output.plain($0, decimals: 1) } ?? "-"
-            Output.line(Output.pad(scenario.name, 30) + Output.right(text, 13))
-        }
-    }
-
-    /// Measures every cost that has a ceiling, for every scenario.
-    private static func measureAll() -> [(name: String, cost: Cost)] {
-        let scenarios = ScenarioTable.all
-        let counted = Callgrind.instructions(scenarios)
-        if counted == nil {
-            Output.line("instructions are not counted: valgrind is not installed or failed")
-        }
-        return scenarios.map { scenario in
-            var cost = Measurement.counts(scenario.make(), scenario.count)
-            cost.instructions = counted?[scenario.name]
-            return (scenario.name, cost)
+    /// Measures and prints every cost that has a ceiling. Exits if a measurement is missing.
+    private static func measure(prefix: String = "") -> [(name: String, cost: Cost)] {
+        _ = beginning(with: prefix)
+        do {
+            let measured = try CountedRun.costs(prefix: prefix)
+            let heading = "The measured cost of one operation."
+            Output.write(Baseline.text(measured, heading: heading), to: STDOUT_FILENO)
+            return measured
+        } catch {
+            Output.fail(error.text)
         }
     }
 
@@ -118,7 +105,7 @@ enum BenchProgram {
             return false
         }
         let (baseline, faults) = Baseline.read(text)
-        let measured = measureAll()
+        let measured = measure()
         let findings = Check.findings(baseline, measured)
         for fault in faults + findings.above { Output.line(fault) }
         for name in findings.generous { Output.line("\(name) is well below its ceilings") }
@@ -128,8 +115,8 @@ enum BenchProgram {
     }
 
     private static func write(_ path: String) -> Bool {
-        let measured = measureAll()
-        guard measured.contains(where: { $0.cost.instructions != nil }) else { return false }
+        let measured = measure()
+        if let fault = Check.silentCounters(measured).first { Output.fail(fault) }
         let isWritten = Program.write(
             Baseline.text(measured, heading: Check.heading), to: path)
         Output.line(isWritten ? "\(path) written" : "\(path) cannot be written")
@@ -159,6 +146,17 @@ package enum Check {
         above += baseline.ceilings.keys.sorted().filter { !known.contains($0) }.map {
             "\($0): has a ceiling but no scenario"
         }
-        return (above, generous)
+        return (above + silentCounters(measured), generous)
+    }
+
+    /// Reports counters that are zero in every scenario. Such a counter does not work in this
+    /// build, for example because of a sanitizer or a static Swift runtime.
+    static func silentCounters(_ measured: [(name: String, cost: Cost)]) -> [String] {
+        let counters: [(name: String, value: KeyPath<Cost, Double>)] = [
+            ("mallocs", \.mallocs), ("retains", \.retains), ("releases", \.releases),
+        ]
+        return counters.filter { counter in
+            measured.allSatisfy { $0.cost[keyPath: counter.value] == 0 }
+        }.map { "this build does not count \($0.name)" }
     }
 }

@@ -1,63 +1,63 @@
 import CMallocCount
-import Glibc
 
-/// Counts instructions with callgrind. The counts are exact, and equal on every host that has the
-/// same libraries.
+/// Counts instructions with callgrind. The counts are exact.
 ///
 /// ```
-///   apus-bench check  --starts-->  valgrind --tool=callgrind apus-bench counted NAME …
-///      reads out.1, out.2, …  <--writes--  run N: dump "NAME single"
-///                                          run 2N: dump "NAME double"
+///   CountedRun  --starts-->  valgrind --tool=callgrind apus-bench counted instructions
+///      reads out.PID.1, …  <--writes--  run N: dump "NAME single"
+///                                       run 2N: dump "NAME double"
 /// ```
-/// A scenario's setup is not counted. All named scenarios run in one process, one after the other.
+/// A scenario's setup is not counted.
 package enum Callgrind {
-    /// Runs in the child process. Executes the scenarios and dumps the instruction count of each
-    /// run.
-    static func runCounted(_ scenarios: [Scenario]) {
-        for scenario in scenarios {
-            let run = scenario.make()
-            Measurement.consume(run(count(scenario)))
-            CMallocCount_startInstrumentation()
-            Measurement.consume(run(count(scenario)))
-            CMallocCount_dump("\(scenario.name) single")
-            Measurement.consume(run(2 * count(scenario)))
-            CMallocCount_dump("\(scenario.name) double")
-            CMallocCount_stopInstrumentation()
-        }
+    static let logName = "log"
+    static let options = [
+        "--tool=callgrind", "--log-file=\(logName)", "--vgdb=no", "--instr-atstart=no",
+        "--callgrind-out-file=out.%p",
+    ]
+
+    /// Runs under callgrind. Executes the scenario and dumps the instruction count of each run.
+    static func dumpCounts(_ scenario: Scenario) {
+        let run = scenario.make()
+        let (single, double) = marks(scenario)
+        Measurement.consume(run(count(scenario)))
+        CMallocCount_startInstrumentation()
+        // This dump is not used. The first one costs more, which would distort the difference.
+        CMallocCount_dump("\(scenario.name) warm-up")
+        Measurement.consume(run(count(scenario)))
+        CMallocCount_dump(single)
+        Measurement.consume(run(2 * count(scenario)))
+        CMallocCount_dump(double)
+        CMallocCount_stopInstrumentation()
+        withExtendedLifetime(run) {}
     }
 
     /// Counts are exact, so fewer operations are needed than for timing.
     private static func count(_ scenario: Scenario) -> Int { scenario.count / 2 }
 
-    /// Returns the instructions per operation by scenario, excluding heavy scenarios. Returns nil
-    /// if callgrind is not installed or fails.
-    package static func instructions(_ scenarios: [Scenario]) -> [String: Double]? {
-        let scenarios = scenarios.filter { !$0.isHeavy }
-        guard let valgrind = Program.find("valgrind"), let folder = Program.temporaryFolder()
-        else { return nil }
-        defer { Program.remove(folder) }
-        let own = Program.withoutDebugging(Program.ownPath, in: folder)
-        let status = Program.run(
-            [
-                valgrind, "--tool=callgrind", "--instr-atstart=no",
-                "--log-file=\(folder)/log",
-                "--callgrind-out-file=\(folder)/out", own, "counted",
-            ] + scenarios.map(\.name))
-        guard status == 0 else { return nil }
+    private static func marks(_ scenario: Scenario) -> (single: String, double: String) {
+        ("\(scenario.name) single", "\(scenario.name) double")
+    }
+
+    /// Returns the total of each dump in the folder, by its mark.
+    static func totals(in folder: String) -> [String: Double] {
         var totals: [String: Double] = [:]
         for name in Program.files(in: folder) where name.hasPrefix("out.") {
             guard let text = Program.read("\(folder)/\(name)"), let (mark, total) = parse(text)
             else { continue }
             totals[mark] = total
         }
-        var result: [String: Double] = [:]
-        for scenario in scenarios {
-            guard let single = totals["\(scenario.name) single"],
-                let double = totals["\(scenario.name) double"]
-            else { return nil }
-            result[scenario.name] = (double - single) / Double(count(scenario))
-        }
-        return result
+        return totals
+    }
+
+    /// Returns the instructions of one operation, or nil if they were not counted.
+    package static func instructions(
+        of scenario: Scenario, in totals: [String: Double]
+    ) -> Double? {
+        let marks = marks(scenario)
+        guard let single = totals[marks.single], let double = totals[marks.double],
+            0 < single, single < double
+        else { return nil }
+        return (double - single) / Double(count(scenario))
     }
 
     /// Parses the mark and the total of one dump, from `desc: Trigger: Client Request: MARK` and

@@ -1,6 +1,6 @@
 import Glibc
 
-/// File and subprocess helpers for running callgrind.
+/// File and subprocess functions for `CountedRun`.
 enum Program {
     static var ownPath: String {
         var buffer = [UInt8](repeating: 0, count: 4096)
@@ -57,26 +57,45 @@ enum Program {
         return close(descriptor) == 0
     }
 
-    /// Returns a copy of the program without debug information, which older valgrind releases
-    /// cannot read. Returns the original path if the copy cannot be made.
-    static func withoutDebugging(_ path: String, in folder: String) -> String {
-        guard let strip = find("strip") else { return path }
-        let copy = "\(folder)/apus-bench"
-        return run([strip, "--strip-debug", "-o", copy, path]) == 0 ? copy : path
+    /// Puts this program at `path`. It is copied without debug information, which older valgrind
+    /// releases cannot read, or linked if `strip` is missing.
+    static func install(at path: String) -> Bool {
+        guard let strip = find("strip") else { return symlink(ownPath, path) == 0 }
+        return run([strip, "--strip-debug", "-o", path, ownPath]) == 0
     }
 
-    /// Runs a program and waits for it. Returns its exit status, or -1.
-    static func run(_ words: [String]) -> Int32 {
-        // This gives Swift's hash tables the same layout in every run.
-        setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1)
-        var arguments = words.map { strdup($0) } + [nil]
-        defer { for argument in arguments { free(argument) } }
+    /// Runs a program and waits for it. Returns its exit status, or -1. The program inherits no
+    /// environment variables. With `folder`, it runs there and writes its output to `outputName`.
+    static func run(
+        _ words: [String], environment: [String] = [], in folder: String? = nil
+    ) -> Int32 {
+        var actions = posix_spawn_file_actions_t()
+        posix_spawn_file_actions_init(&actions)
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        let previous = open(".", O_RDONLY | O_CLOEXEC)
+        defer {
+            fchdir(previous)
+            close(previous)
+        }
+        if let folder {
+            guard chdir(folder) == 0 else { return -1 }
+            posix_spawn_file_actions_addopen(
+                &actions, STDOUT_FILENO, outputName, O_WRONLY | O_CREAT | O_TRUNC, 0o644)
+            posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO)
+        }
+        let arguments = words.map { strdup($0) } + [nil]
+        let variables = environment.map { strdup($0) } + [nil]
+        defer { for text in arguments + variables { free(text) } }
         var child: pid_t = 0
-        guard posix_spawn(&child, words[0], nil, nil, &arguments, environ) == 0 else {
+        guard posix_spawn(&child, words[0], &actions, nil, arguments, variables) == 0 else {
             return -1
         }
         var status: Int32 = 0
-        while waitpid(child, &status, 0) < 0, errno == EINTR {}
+        while waitpid(child, &status, 0) < 0 {
+            guard errno == EINTR else { return -1 }
+        }
         return status & 0x7F == 0 ? status >> 8 & 0xFF : -1
     }
+
+    static let outputName = "output"
 }

@@ -2,7 +2,7 @@
 //   apus-bench                   lists the scenarios
 //   apus-bench NAME              measures the scenarios whose names begin with NAME
 //   apus-bench all               measures every scenario
-//   apus-bench instructions NAME counts instructions of these scenarios with callgrind
+//   apus-bench instructions NAME counts the costs of these scenarios as `check` does
 //   apus-bench check [TABLE]     checks every scenario against its ceilings
 //   apus-bench baselines [TABLE] writes the measured costs as the new ceilings
 //   apus-bench count NAME N      performs N operations once, for running callgrind manually

@@ -56,16 +56,27 @@ struct BaselineTests {
         #expect(baseline.exceeded(by: cost, of: "a").count == 1)
     }
 
-    @Test("without an instruction counter, the other ceilings are still enforced")
-    func holdsWithoutInstructions() {
-        let baseline = Baseline([("a", Self.ceiling)])
+    @Test("a missing instruction count, or a missing ceiling for one, fails the check")
+    func needsInstructions() {
         let plain = Self.measured { $0.instructions = nil }
+        #expect(Baseline([("a", Self.ceiling)]).exceeded(by: plain, of: "a").count == 1)
+        #expect(Baseline([("a", plain)]).exceeded(by: Self.ceiling, of: "a").count == 1)
+    }
+
+    @Test("a scenario without an instruction ceiling is held to its other ceilings")
+    func holdsWithoutInstructions() {
+        var plain = Self.measured { $0.instructions = nil }
+        let baseline = Baseline([("a", plain)])
         #expect(baseline.exceeded(by: plain, of: "a") == [])
-        let more = Self.measured {
-            $0.instructions = nil
-            $0.mallocs = 3
-        }
-        #expect(baseline.exceeded(by: more, of: "a").count == 1)
+        plain.mallocs = 3
+        #expect(baseline.exceeded(by: plain, of: "a").count == 1)
+    }
+
+    @Test("a counter that is zero in every scenario fails the check")
+    func findsSilentCounter() {
+        let silent = Self.measured { $0.retains = 0 }
+        let findings = Check.findings(Baseline([("a", Self.ceiling)]), [("a", silent)])
+        #expect(findings.above == ["this build does not count retains"])
     }
 
     @Test("a ceiling that is far too high is reported but does not fail the check")
@@ -93,7 +104,10 @@ struct BaselineTests {
 
     @Test(
         "a malformed baseline line is reported",
-        arguments: ["a 1 2 3 4", "a 1 2 3 4 5 6", "a x - 3 4 5", "a 1 2 3 4 5\na 1 2 3 4 5"])
+        arguments: [
+            "a 1 2 3 4", "a 1 2 3 4 5 6", "a x - 3 4 5", "a x 2 3 4 5", "a 1 nan 3 4 5",
+            "a 1 2 3 4 5\na 1 2 3 4 5",
+        ])
     func refuses(text: String) {
         #expect(!Baseline.read(text).faults.isEmpty)
     }

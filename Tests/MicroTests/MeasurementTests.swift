@@ -11,7 +11,7 @@ struct MeasurementTests {
 
     @Test(
         "allocations and their bytes are counted per operation",
-        .enabled(if: CMallocCount_countsAllocations()))
+        .enabled(if: CMallocCount_countsAllocations(), "needs a build without a sanitizer"))
     func countsAllocations() {
         let cost = Measurement.counts(
             { count in
@@ -30,7 +30,7 @@ struct MeasurementTests {
 
     @Test(
         "a one-time allocation is not attributed to operations",
-        .enabled(if: CMallocCount_countsAllocations()))
+        .enabled(if: CMallocCount_countsAllocations(), "needs a build without a sanitizer"))
     func leavesPreparationOut() {
         let cost = Measurement.counts(
             { count in
@@ -85,6 +85,17 @@ struct MeasurementTests {
     func endsCounting() {
         _ = Measurement.counts({ UInt64($0) }, 10)
         #expect(CMallocCount_countReferences(false) == false)
+    }
+
+    @Test("a missing or empty dump yields no instruction count")
+    func needsBothDumps() {
+        let scenario = Scenario(name: "a", what: "", count: 20, make: { { UInt64($0) } })
+        func instructions(_ totals: [String: Double]) -> Double? {
+            Callgrind.instructions(of: scenario, in: totals)
+        }
+        #expect(instructions(["a single": 150, "a double": 250]) == 10)
+        #expect(instructions(["a single": 150]) == nil)
+        #expect(instructions(["a single": 0, "a double": 0]) == nil)
     }
 
     @Test("the marker and the total are parsed from a callgrind dump")

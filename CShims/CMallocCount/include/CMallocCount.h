@@ -37,7 +37,10 @@ uint64_t CMallocCount_readInstructions(int counter);
 
 /// Callgrind client requests, which do nothing outside callgrind: start and stop instrumentation,
 /// and dump the counts since the last dump under `name`.
-bool CMallocCount_isUnderCallgrind(void);
 void CMallocCount_startInstrumentation(void);
 void CMallocCount_stopInstrumentation(void);
 void CMallocCount_dump(const char *name);
+
+/// Calls `body(argument)` in a forked child, and waits for it. The child's stack starts at a page
+/// boundary. Returns true if `body` returned. The caller must have only one thread.
+bool CMallocCount_runInChild(void (*body)(long), long argument);

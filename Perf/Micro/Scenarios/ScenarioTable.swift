@@ -5,4 +5,6 @@ enum ScenarioTable {
         CodecScenarios.all + TopicScenarios.all + SessionScenarios.all + WorkerScenarios.all
         + RaftScenarios.all + DistScenarios.all + RangeScenarios.all + PolicyScenarios.all
         + LoopScenarios.all + LinkScenarios.all
+
+    static func named(prefix: String) -> [Scenario] { all.filter { $0.name.hasPrefix(prefix) } }
 }

@@ -1,6 +1,5 @@
 import Base
 import Broker
-import CMallocCount
 import EventLoops
 import Glibc
 import MQTT
@@ -8,7 +7,6 @@ import Policy
 
 /// A node whose loops are driven manually on one thread, with clients on real sockets. It covers
 /// the whole path of a packet without threads or waiting, so every run does the same work.
-/// The thread has a virtual clock while the fixture exists, so timers fire at the same points too.
 ///
 /// Each step sends, runs one turn of every loop, and reads. The clients cost one system call in
 /// each direction per batch, and nothing per message.
@@ -19,10 +17,9 @@ final class WorkerFixture {
     private var clientCount = 0
 
     init(workers: Int, settings: [String: String] = [:]) {
-        path = "/tmp/apus-bench-\(getpid())-\(Self.stageCount)"
+        // The offset gives the path the same length in every process, because clients copy it.
+        path = "/tmp/apus-bench-\(10_000_000 + getpid())-\(Self.stageCount)"
         Self.stageCount += 1
-        Self.liveCount += 1
-        if Self.liveCount == 1 { CMallocCount_useVirtualClock(true) }
         do {
             var node = NodeOptions()
             node.loops = LoopOptions(poller: .epoll, workers: workers)
@@ -54,13 +51,8 @@ final class WorkerFixture {
 
     /// Instances are created on one thread only.
     private nonisolated(unsafe) static var stageCount = 0
-    private nonisolated(unsafe) static var liveCount = 0
 
-    deinit {
-        unlink(path)
-        Self.liveCount -= 1
-        if Self.liveCount == 0 { CMallocCount_useVirtualClock(false) }
-    }
+    deinit { unlink(path) }
 
     /// Runs one turn of every loop.
     func turn() { for loop in loops { loop.turn(waitingAtMost: .zero) } }
