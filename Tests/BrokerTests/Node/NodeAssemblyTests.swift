@@ -101,7 +101,7 @@ struct NodeAssemblyTests {
     @Test("a missing file is an error in the configuration")
     func missingFile() throws {
         let directory = try TemporaryDirectory()
-        let broken = try configuration("authentication.passwordFile=\(directory.path)/missing")
+        let broken = try configuration("authorisation.file=\(directory.path)/missing")
         let error = #expect(throws: NodeStartError.self) { try assemble(broken) }
         #expect(error?.isInConfiguration == true)
     }
