@@ -28,7 +28,7 @@ enum FuzzProgram {
         while now() < end {
             if let found = target.feed(seed: seed, first: number, count: slice) {
                 line("input \(found.number): \(found.failure)")
-                line("replay with: swift run -c release fuzz \(target.name) \(seed)")
+                line("replay with: make fuzz TARGET=\(target.name) SEED=\(seed)")
                 exit(1)
             }
             number += slice

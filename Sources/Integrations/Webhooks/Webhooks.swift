@@ -37,7 +37,9 @@ package final class Webhooks: Sendable {
             var old = endpoints
             endpoints = [:]
             for url in options.urls {
-                let client = OutboundHTTP(connectionsMax: 1, authorities: options.authorities)
+                let client = OutboundHTTP(
+                    connectionsMax: 1, authorities: options.authorities,
+                    authoritiesOption: "webhooks.authorities")
                 let kept = old.removeValue(forKey: url)
                 kept?.update(settings, client)
                 endpoints[url] = kept ?? WebhookEndpoint(url: url, settings, client, environment)
