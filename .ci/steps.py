@@ -71,7 +71,6 @@ def ci_steps() -> list[Step]:
         setup("mosquitto", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
-        Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"], after=["lint"]),
         Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
         Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
@@ -87,7 +86,7 @@ def nightly_steps() -> list[Step]:
     minutes = {
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
-        "mutants": 360,
+        "debug-seeds": 60, "mutants": 360,
     }
     return [
         setup("cluster"),
