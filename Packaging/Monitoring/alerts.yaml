@@ -57,6 +57,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped messages of {{ $labels.tenant }}: {{ $labels.reason }}."
           action: The log names the clients and the setting that applies.
+      - alert: ApusQueueNearlyFull
+        expr: |
+          increase(apus_events_total{event="QUEUE_NEARLY_FULL"}[15m]) > 0
+          or (
+            (apus_events_total{event="QUEUE_NEARLY_FULL"} > 0 unless apus_events_total offset 15m)
+            and on (job, instance) apus_build_info offset 15m
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: "A subscriber's queue in {{ $labels.tenant }} is three quarters full."
+          action: The log names the subscriber. It will lose messages unless it catches up or is essential.
       - alert: ApusClientsShed
         expr: increase(apus_connects_shed_total[5m]) + increase(apus_clients_shed_total[5m]) > 0
         labels: {severity: warning}

@@ -120,6 +120,8 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case memberRoom = 57
     /// Inbox leader to the publisher's worker: the outcome of an outbox entry's fan-out.
     case outboxOutcome = 58
+    /// Worker to worker: see `IsolationMessage`. Between nodes it needs `ClusterVersion.isolation`.
+    case isolation = 59
 
     /// Range leader to the first worker of other nodes: see `RangeReport`.
     case rangeReport = 64

@@ -21,7 +21,7 @@ struct FullQueueTests {
         "[refusal Q01] MQTT 5 publishers get 0x97, and subscribers with room get the message",
         arguments: [QoS.atLeastOnce, .exactlyOnce], [0, 600] as [UInt32])
     func refuses(qos: QoS, publisherExpiry: UInt32) throws {
-        let rig = try SettingRig(["SessionInboxSize": "30"])
+        let rig = try SettingRig(["SessionInboxSize": "30", "SlowConsumerPolicy": "backpressure"])
         let away = offline(rig)
         let live = rig.connect("live", to: 2)
         #expect(rig.subscribe(live, "q") == "0x2")
@@ -42,7 +42,7 @@ struct FullQueueTests {
         """,
         arguments: 0..<14)
     func reconnects(steps: Int) throws {
-        let rig = try SettingRig(["SessionInboxSize": "1"])
+        let rig = try SettingRig(["SessionInboxSize": "1", "SlowConsumerPolicy": "backpressure"])
         _ = offline(rig)
         let live = rig.connect("live", to: 2)
         #expect(rig.subscribe(live, "q") == "0x2")

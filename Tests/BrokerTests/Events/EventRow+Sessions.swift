@@ -192,6 +192,35 @@ extension EventRow {
             },
             play: { $0.overflow() }),
         EventRow(
+            "[event queueNearlyFull] a queue passes three quarters of its limit",
+            .session(.queueNearlyFull(queuedMessages: 4)), settings: ["SessionInboxSize": "4"],
+            play: { stage in
+                let client = stage.client("client", user: "user", expiry: 60)
+                _ = stage.subscribe(client, "a")
+                client.leave()
+                stage.settle([client]) { client.link == nil }
+                let publisher = stage.client("publisher")
+                publisher.publish(0..<4, to: "a")
+                stage.settle([publisher]) { publisher.count(.success) == 4 }
+            }),
+        EventRow(
+            "[event subscriberIsolated] a stalled subscriber keeps messages from another",
+            .session(.subscriberIsolated(seconds: 300)),
+            settings: [
+                "SessionInboxSize": "4", "MaxSendWindow": "1", "SlowConsumerBudgetSeconds": "0",
+            ],
+            play: { stage in
+                let (client, fast) = (stage.client("client", user: "user"), stage.client("fast"))
+                _ = [stage.subscribe(client, "a"), stage.subscribe(fast, "a")]
+                client.defersAcknowledgements = true
+                let publisher = stage.client("publisher")
+                for number in 0..<6 {
+                    publisher.publish(number..<number + 1, to: "a")
+                    stage.pass([client, fast, publisher])
+                }
+                stage.settle([client, fast, publisher]) { client.disconnect != nil }
+            }),
+        EventRow(
             "[event messageDropped] the mailbox of another worker is full",
             .session(.messageDropped(topic: "a", qos: 0, reason: .mailboxFull)),
             clientID: "publisher",

@@ -26,6 +26,7 @@ package struct SimulationOptions: Sendable {
     /// Adds two slow subscribers, and makes one member of each group slow. Slow consumers trickle
     /// and stall at times.
     package var hasSlowConsumers = false
+    package var slowConsumerRule = SlowConsumerRule.backpressure
     package var hostFaultPercent = 10
     package var splitsMax = 2
     /// The number of trie nodes visited per page of a match. 0 means the node's default.
@@ -83,6 +84,9 @@ package struct SimulationOptions: Sendable {
         // Independent of the number of nodes, which the seed's last digit chooses.
         if seed / 10 % 2 == seed % 2 { options.hasSlowConsumers = true }
         if options.hasSlowConsumers { options.queueLength = [48, 160, 600][Int(seed / 3 % 3)] }
+        if options.hasSlowConsumers {
+            options.slowConsumerRule = SlowConsumerRule.allCases[Int(seed / 2 % 4)]
+        }
         if nodes > 1, seed % 5 < 3 { options.stepsBetweenHomeMoves = 200 }
         if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
         if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }

@@ -81,7 +81,7 @@ package final class SimulationRun {
         parts.keepsEvents = seed % 4 != 0
         if options.checkpointBytes > 0 { parts.layerBytesMax = options.checkpointBytes }
         tenants = parts.tenants
-        Self.setQueues(tenants, options.queueLength)
+        Self.setQueues(tenants, options.queueLength, options)
         if options.fanOutSlice > 0 {
             parts.fanOut.slice = options.fanOutSlice
             parts.fanOut.receiversAtOnce = options.fanOutSlice
@@ -106,12 +106,17 @@ package final class SimulationRun {
         addActors()
     }
 
-    /// A full queue excuses no loss: the publisher must have been refused.
-    private static func setQueues(_ tenants: TenantStore, _ length: Int) {
+    /// A full queue excuses no loss, except that of a slow subscriber that may be isolated.
+    private static func setQueues(
+        _ tenants: TenantStore, _ length: Int, _ options: SimulationOptions
+    ) {
         do throws(SettingError) {
             var overrides = TenantOverrides()
             try overrides.set("SessionInboxSize", to: "\(length)")
             try overrides.set("SlowConsumerTimeoutSeconds", to: "1")
+            for (name, value) in options.slowConsumerRule.settings where options.hasSlowConsumers {
+                try overrides.set(name, to: value)
+            }
             let wanted = overrides
             try tenants.update { table throws(SettingError) in
                 try table.store(wanted, for: .standard)
@@ -276,7 +281,9 @@ package final class SimulationRun {
     private func advance(isQuiet: Bool) {
         step += 1
         // Change a setting while clients are connected, so that their sessions must apply it.
-        if step % 500 == 0 { Self.setQueues(tenants, options.queueLength + step / 500 % 2) }
+        if step % 500 == 0 {
+            Self.setQueues(tenants, options.queueLength + step / 500 % 2, options)
+        }
         rig.step()
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if options.stepsBetweenHomeMoves > 0, !isQuiet { moveHome() }
@@ -407,6 +414,12 @@ package final class SimulationRun {
             willCount += willClient.verify(received: received, &journal)
         }
         for actor in actors where actor.isPlainSubscriber {
+            // An isolated clean session is disconnected, so even it has no gaps.
+            if options.slowConsumerRule.isolatesSlowSubscribers,
+                actor.client.clientID == "slow-stored"
+            {
+                continue
+            }
             journal.checkDelivered(actor)
             journal.checkGaps(actor)
         }
@@ -472,6 +485,12 @@ package final class SimulationRun {
         }
     }
 
+    private var isolatedCount: Int {
+        rig.rigWorkers.reduce(0) {
+            $0 + Int($1.worker.eventTotals.value(.subscriberIsolated, of: .standard))
+        }
+    }
+
     private var slicedCount: Int {
         rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.fanOutsSliced) }
     }
@@ -503,6 +522,7 @@ package final class SimulationRun {
             ("wills", willCount), ("retained", retained.writeCount),
             ("retained checked", retained.checkedCount),
             ("refused for a full queue", journal.fullQueueCount),
+            ("subscribers isolated", isolatedCount),
             ("slow consumers disconnected", actors.reduce(0) { $0 + $1.client.quotaDisconnects }),
         ]
         if options.stepsBetweenDeaths > 0 {

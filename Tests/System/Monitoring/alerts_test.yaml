@@ -69,6 +69,16 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_events_total{job="bad", instance="bad", tenant="a", event="QUEUE_NEARLY_FULL"}', values: _x18 1x2}
+      - {series: 'apus_events_total{job="good", instance="good", tenant="a", event="QUEUE_NEARLY_FULL"}', values: 1x20}
+      - {series: 'apus_build_info{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_build_info{job="good", instance="good"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusQueueNearlyFull", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_connects_shed_total{job="bad", instance="bad"}', values: 0+1x20}
       - {series: 'apus_connects_shed_total{job="good", instance="good"}', values: 4x20}
       - {series: 'apus_clients_shed_total{job="bad", instance="bad"}', values: 0x20}

@@ -1,4 +1,6 @@
 import Base
+import Dist
+import Policy
 
 /// The acknowledgements that the clean sessions of one worker delay, because their queues are
 /// nearly full.
@@ -16,10 +18,9 @@ struct CleanSessionBackpressure {
     private var current: DelayedAcknowledgement?
     /// Acknowledgements that no queue delays any longer.
     private var due: [DelayedAcknowledgement] = []
-    /// Never iterated.
     private var sessions: [SessionRef: CleanSessionDelays] = [:]
-    /// Sessions whose queues have overflowed in this turn under a policy that disconnects them.
-    private var overflowed: [SessionRef] = []
+    /// Slow consumers to disconnect at the end of the turn.
+    private var overflowed: [(session: SessionRef, cause: EventCause)] = []
 
     // MARK: The message that is being delivered
 
@@ -93,6 +94,28 @@ struct CleanSessionBackpressure {
         return false
     }
 
+    /// The sessions that delay publishers and subscribe to one of these filters, in a fixed order.
+    func delayingSessions(
+        with tokens: [UInt64], _ filters: borrowing FilterTable,
+        _ table: borrowing LocalSessionTable
+    ) -> [SessionRef] {
+        var found: Set<SessionRef> = []
+        for token in tokens.map({ FilterToken($0) }) {
+            let subscribers = filters.subscribers(token)
+            if subscribers.count > sessions.count {
+                for ref in sessions.keys
+                where filters.subscriber(session: ref.index, slot: token.slot) != nil {
+                    found.insert(ref)
+                }
+                continue
+            }
+            for subscriber in subscribers where sessions[table[subscriber.session].ref] != nil {
+                found.insert(table[subscriber.session].ref)
+            }
+        }
+        return found.sorted { $0.index < $1.index }
+    }
+
     private mutating func release(_ acknowledgement: DelayedAcknowledgement) {
         if acknowledgement.release() { due.append(acknowledgement) }
     }
@@ -108,11 +131,13 @@ struct CleanSessionBackpressure {
 
     /// The session cannot be disconnected at once, because the fan-out iterates over its filter's
     /// subscribers.
-    mutating func disconnectLater(_ session: SessionRef) { overflowed.append(session) }
+    mutating func disconnectLater(_ session: SessionRef, because cause: EventCause) {
+        if overflowed.last?.session != session { overflowed.append((session, cause)) }
+    }
 
     var hasOverflowed: Bool { !overflowed.isEmpty }
 
-    mutating func takeOverflowed() -> [SessionRef] {
+    mutating func takeOverflowed() -> [(session: SessionRef, cause: EventCause)] {
         defer { overflowed = [] }
         return overflowed
     }

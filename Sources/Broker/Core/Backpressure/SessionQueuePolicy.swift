@@ -75,10 +75,58 @@ struct SessionQueuePolicy {
             case .dropOldest: .dropOldest
             case .dropNewest: .dropNewest
             case .disconnect: .disconnect
-            case .backpressure, .hold: .backpressure
+            case .backpressure, .hold, .isolate: .backpressure
             }
         return QueueLimits(
             messagesMax: UInt32(clamping: messagesMax), bytesMax: UInt64(bytesMax), policy: policy,
             dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
+    }
+
+    // MARK: Isolation
+
+    var holds: Bool { tenant.pointee.settings.slowConsumerPolicy == .hold }
+    var isolates: Bool { tenant.pointee.settings.slowConsumerPolicy == .isolate }
+    var hasEssentialSubscribers: Bool { !tenant.pointee.settings.essentialSubscribers.isEmpty }
+
+    func isEssential(_ session: SessionHandle) -> Bool {
+        let clientID = session.pointee.names.clientID
+        return tenant.pointee.settings.essentialSubscribers.contains(clientID, as: .client)
+            || isEssential(user: session.pointee.names.principal)
+    }
+
+    func isEssential(user: some Collection<UInt8>) -> Bool {
+        tenant.pointee.settings.essentialSubscribers.contains(user, as: .user)
+    }
+
+    /// Whether a stored queue is essential; nil if that depends on a user that is not known.
+    func isEssential(
+        _ clientID: some Collection<UInt8>, _ slot: TenantSlot, _ known: EssentialQueues
+    ) -> Bool? {
+        known.isEssential(clientID, slot, tenant.pointee.settings.essentialSubscribers)
+    }
+
+    /// Whether a stored queue has a subscriber that takes its messages as they come. `response` is
+    /// a `QueueProgress` for a group, and a `SessionSummary` for a session.
+    func keepsUp(response: [UInt8], isGroup: Bool) -> Bool {
+        let messages = min(IsolationLimits.keepingUpMessages, UInt64(messagesMax / 8))
+        guard isGroup else {
+            guard let session = SessionSummary.decode(response) else { return false }
+            return session.isAttached && session.queuedMessages <= messages
+                && session.queuedBytes <= min(IsolationLimits.keepingUpBytes, UInt64(bytesMax / 8))
+        }
+        guard let progress = QueueProgress.decode(response) else { return false }
+        let backlog = progress.newestSequence &- progress.consumed
+        return backlog == 0 || progress.state == .draining && backlog <= messages
+    }
+
+    /// Whether a clean session's queue has just passed three quarters of one of its limits, by a
+    /// message of `size` bytes.
+    func hasBecomeNearlyFull(_ session: SessionHandle, by size: Int) -> Bool {
+        let bytesMark = Int(
+            InboxLimits.nearlyFull(UInt64(slowsPublishers ? sharedBytesMax : bytesMax)))
+        let bytes = session.pointee.windows.queue.byteCount
+        return session.pointee.windows.queue.count - 1
+            == InboxLimits.nearlyFull(UInt64(messagesMax))
+            || bytes > bytesMark && bytes - size <= bytesMark
     }
 }

@@ -17,7 +17,7 @@ final class StoredQueueDelays {
         var trackers: [TrackerRef]
         var deadline: Instant
         /// Whether these publishes also wait while the subscriber is offline and its queue is full.
-        let waitsWhileFull: Bool
+        var waitsWhileFull: Bool
         var isQueried = false
         var target: ProgressQuery.Timeout?
 
@@ -37,6 +37,8 @@ final class StoredQueueDelays {
     /// The time between a response and the next query. It grows while the subscriber consumes
     /// nothing.
     private(set) var interval = WorkerLimits.progressInterval
+    /// Whether the subscriber is isolated, so that the next timer releases all publishes.
+    private(set) var isStopped = false
     private var lastConsumed: UInt64?
     private var batches: [Batch] = []
 
@@ -55,6 +57,13 @@ final class StoredQueueDelays {
         if let open { return batches[open].trackers.append(tracker) }
         batches.append(
             Batch(trackers: [tracker], deadline: deadline, waitsWhileFull: waitsWhileFull))
+    }
+
+    func stopDelaying() { isStopped = true }
+
+    /// The subscriber has turned out not to be essential, so nobody waits while it is offline.
+    func stopHolding() {
+        for index in batches.indices { batches[index].waitsWhileFull = false }
     }
 
     func beginQuery() {

@@ -20,6 +20,10 @@ extension Worker {
             message.publisherHash != session.pointee.publisherHash
         else { return }
         reportSlowConsumer(session)
+        if isolation.isIsolated(session, policy, now: now) {
+            return cleanBackpressure.disconnectLater(session.ref, because: .subscriberIsolated)
+        }
+        if policy.isolates { isolation.delayers.insert(SubscriberKey(session), now: now) }
         let deadline = policy.acknowledgementDeadline(from: now)
         if cleanBackpressure.delay(for: session, deadline: deadline) { checkDelays(session) }
     }
@@ -29,7 +33,7 @@ extension Worker {
     func checkDelays(_ session: SessionHandle) {
         if cleanBackpressure.isOverdue(session, now: now, notBefore: timeoutsDeferredUntil, &timers)
         {
-            disconnectSlowConsumer(.slowConsumer, session)
+            disconnectSlowConsumer(session, because: .publisherTimedOut)
         }
     }
 
@@ -41,25 +45,24 @@ extension Worker {
         }
     }
 
-    /// Disconnects clients whose queue overflowed under a policy that disconnects slow consumers.
+    /// Disconnects the clients that were isolated, or whose queue overflowed, in this turn.
     func endSlowConsumers() {
-        for ref in cleanBackpressure.takeOverflowed() {
-            withSession(ref) { disconnectSlowConsumer(.queueFull, $0) }
+        for (ref, cause) in cleanBackpressure.takeOverflowed() {
+            withSession(ref) { disconnectSlowConsumer($0, because: cause) }
         }
     }
 
-    /// Disconnects a subscriber with reason code 0x97. `cause` is `slowConsumer` or `queueFull`.
-    func disconnectSlowConsumer(_ cause: OwnerEvictMessage.Reason, _ session: SessionHandle) {
-        let explanation =
-            cause == .slowConsumer
-            ? EventCause(
-                "the subscriber is too slow: its queue is nearly full, and a publisher has waited "
-                    + "for it until the timeout", "SlowConsumerTimeoutSeconds", "SessionInboxSize",
-                "SessionQueueBytes", "CleanSessionBacklogBytes")
-            : DropReason.overflow.cause
+    /// Disconnects a subscriber with reason code 0x97.
+    func disconnectSlowConsumer(_ session: SessionHandle, because cause: EventCause) {
         disconnect(
-            session, .quotaExceeded,
-            .disconnect(.resourceThrottled(reason: "slow consumer")),
-            because: explanation)
+            session, .quotaExceeded, .disconnect(.resourceThrottled(reason: "slow consumer")),
+            because: cause)
     }
+}
+
+extension EventCause {
+    static let publisherTimedOut = EventCause(
+        "the subscriber is too slow: its queue is nearly full, and a publisher has waited for it "
+            + "until the timeout", "SlowConsumerTimeoutSeconds", "SessionInboxSize",
+        "SessionQueueBytes", "CleanSessionBacklogBytes")
 }

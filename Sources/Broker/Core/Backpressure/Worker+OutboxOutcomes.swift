@@ -11,12 +11,6 @@ import Policy
 /// after a while, if the leader has changed, or if the client has redelivered the message after a
 /// reconnect.
 extension Worker {
-    /// Whether PUBREC waits for the outcome. Under a drop policy the outcome does not affect the
-    /// publisher, so PUBREC is sent as soon as the outbox put completes.
-    func awaitsOutcomes(_ session: SessionHandle) -> Bool {
-        session.pointee.stored?.limits.policy == .backpressure
-    }
-
     /// Waits for the outcome of a publish that the outbox stores under `sequence` (0 if the
     /// sequence is not known).
     func awaitOutcome(serial: UInt32, sequence: UInt64, _ session: SessionHandle) {

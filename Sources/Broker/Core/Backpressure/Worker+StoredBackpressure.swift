@@ -29,19 +29,9 @@ extension Worker {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
-        terms.holdsWhenFull = holdsWhenFull(progress.origin, tenant)
+        terms.holdsWhenFull =
+            tenants.queuePolicy(tenant).holds && progress.origin.canBeHeld(sessions)
         return terms
-    }
-
-    private func holdsWhenFull(_ origin: PublishOrigin, _ tenant: TenantSlot) -> Bool {
-        guard tenants[tenant].pointee.settings.slowConsumerPolicy == .hold else { return false }
-        switch origin {
-        case .session(let ref, _), .batch(let ref, _, _):
-            return find(ref)?.pointee.windows.version != .v5
-        // The MQTT version of a QoS 2 publisher with a persistent session is not known here.
-        case .outbox(let task): return task.ready?.isWill == false
-        case .none, .group, .admin: return false
-        }
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
@@ -51,6 +41,12 @@ extension Worker {
         // Never delay a client for its own queue: it may not consume while it waits for its
         // acknowledgement.
         if isDraining || publish.pointee.origin.isClient(clientID, in: sessions) { return }
+        let policy = tenants.queuePolicy(tenant)
+        let treatment = isolation.treatment(of: clientID, tenant, policy, now: now)
+        if policy.isolates {
+            isolation.delayers.insert(SubscriberKey(tenant, clientID: clientID), now: now)
+        }
+        if treatment == .isolated { return }
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
         let delays =
             storedBackpressure[key]
@@ -59,8 +55,10 @@ extension Worker {
                 name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant)
         publish.pointee.remaining += 1
-        let waitsWhileFull = holdsWhenFull(publish.pointee.origin, tenant)
-        let deadline = tenants.queuePolicy(tenant).acknowledgementDeadline(from: now)
+        isolation.plans.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
+        let waitsWhileFull =
+            (policy.holds || treatment == .essential) && publish.pointee.origin.canBeHeld(sessions)
+        let deadline = policy.acknowledgementDeadline(from: now)
         storedBackpressure.delay(
             tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull, &timers,
             now: now)
@@ -69,8 +67,17 @@ extension Worker {
     func storedDelaysTimerFired(_ key: UInt64) {
         guard let delays = storedBackpressure[key] else { return }
         delays.timer = .none
-        let (expired, missed) = delays.expire(at: isDraining ? .distantFuture : now)
-        if let missed, !isDraining { queryProgress(delays.name, timeout: missed, .responseIgnored) }
+        let policy = tenants.queuePolicy(delays.tenant)
+        if policy.isolates, isEssential(delays.name, delays.tenant) == false {
+            delays.stopHolding()
+            let key = SubscriberKey(delays.tenant, clientID: delays.name.clientID)
+            if isolation.budgets.isolation(of: key, now: now) != nil { delays.stopDelaying() }
+        }
+        let releasesAll = isDraining || delays.isStopped
+        let (expired, missed) = delays.expire(at: releasesAll ? .distantFuture : now)
+        if let missed, !releasesAll {
+            queryProgress(delays.name, timeout: missed, .responseIgnored)
+        }
         if delays.deadline != nil, !delays.isQueryInFlight,
             queryProgress(delays.name, .queueProgress(delays))
         {

@@ -22,7 +22,10 @@ extension Worker {
     ) {
         guard session.pointee.phase != .closing else { return }
         let event = event()
-        report(event.kind, session, because: cause, isRoutine: isHealthCheck(session, event)) {
+        report(
+            event.kind, session, because: cause,
+            isRoutine: session.pointee.isHealthCheck(endedBy: event)
+        ) {
             event
         }
         raiseDisconnected(session, event, because: cause)
@@ -137,18 +140,10 @@ extension Worker {
             report(event.kind, session, because: cause) { event }
         case .peerClosed, .failed, .byUs:
             // A connection reset by the client is routine, not a rejection.
-            let isRoutine = event.kind == .clientChannelError || isHealthCheck(session, event)
+            let isRoutine =
+                event.kind == .clientChannelError || session.pointee.isHealthCheck(endedBy: event)
             report(event.kind, session, isRoutine: isRoutine) { event }
         }
-    }
-
-    /// Whether the connection was opened and then closed, reset or abandoned without sending any
-    /// MQTT byte.
-    private func isHealthCheck(_ session: SessionHandle, _ event: Event) -> Bool {
-        guard session.pointee.phase == .awaitsConnect,
-            session.pointee.cold?.handshake.hasSentBytes != true
-        else { return false }
-        return [.channelError, .connectTimeout, .byServer].contains(event.kind)
     }
 
     /// Removes the session from this worker: drops its routes, detaches its persistent session, and

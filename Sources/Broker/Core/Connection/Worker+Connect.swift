@@ -148,6 +148,7 @@ extension Worker {
         cold.handshake.expirySeconds = packet.sessionExpirySeconds(within: settings)
         let will = keptWill(packet.will, session)
         cold.will.set(will, hasAssignedID: packet.clientID.isEmpty)
+        if packet.clientID.isEmpty { session.pointee.flags.insert(.hasAssignedID) }
         dropDeniedWill(session)
         cold.authentication.keepMethod(of: packet)
         let isStored = cold.handshake.expirySeconds > 0

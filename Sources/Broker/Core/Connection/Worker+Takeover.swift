@@ -57,7 +57,8 @@ extension Worker {
                 session, .sessionTakenOver,
                 .disconnect(.kicked(kicker: "another connection")),
                 because: EventCause("taken over: another connection uses the same client id"))
-        case .slowConsumer, .queueFull: disconnectSlowConsumer(reason, session)
+        case .slowConsumer: disconnectSlowConsumer(session, because: .publisherTimedOut)
+        case .queueFull: disconnectSlowConsumer(session, because: DropReason.overflow.cause)
         case .terminated:
             // The session is still detached as usual, because its attach may have been applied
             // after the termination.

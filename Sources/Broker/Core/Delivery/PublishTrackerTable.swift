@@ -1,4 +1,5 @@
 import Base
+import Dist
 
 /// The publishes whose acknowledgement waits for other workers or for inbox ranges.
 ///
@@ -17,12 +18,14 @@ struct PublishTrackerTable: ~Copyable {
     }
 
     @inline(__always)
-    mutating func open(_ origin: PublishOrigin, legs: Int) -> TrackerRef {
+    mutating func open(_ origin: PublishOrigin, _ source: PublishSource?, legs: Int) -> TrackerRef {
+        source?.plan.retain()
         let generation = nextGeneration
         nextGeneration = nextGeneration == .max ? 1 : nextGeneration + 1
         let index = slab.insert(
             PublishTracker(
-                origin: origin, remaining: UInt32(legs), outcome: .success, generation: generation))
+                origin: origin, remaining: UInt32(legs), outcome: .success, generation: generation,
+                source: source))
         return TrackerRef(index: index, generation: generation)
     }
 
@@ -38,7 +41,32 @@ struct PublishTrackerTable: ~Copyable {
         self[tracker].pointee.outcome = outcome
     }
 
-    /// Finishes one leg. After the last one, removes and returns the publish.
+    /// Records that the full queue of a subscriber has dropped the message under the `isolate`
+    /// policy. `isShared` means that a shared group has no copy.
+    func recordMiss(of tracker: TrackerRef, isShared: Bool) {
+        self[tracker].pointee.isMissed = true
+        if isShared { self[tracker].pointee.missedGroups += 1 }
+    }
+
+    /// Records that the full queue of an essential subscriber has refused the message. An MQTT 3.x
+    /// publisher is then disconnected instead of acknowledged.
+    func recordEssentialMiss(of tracker: TrackerRef) {
+        switch self[tracker].pointee.origin {
+        case .session, .batch: recordLegFailure(.refused(.quotaExceeded), of: tracker)
+        case .none, .outbox, .group, .admin: recordLegFailure(.queueFull, of: tracker)
+        }
+    }
+
+    /// Whether a client is known to have published the message.
+    func isFromClient(_ tracker: TrackerRef?) -> Bool {
+        switch tracker.map({ self[$0].pointee.origin }) {
+        case .session?, .batch?, .outbox?: true
+        case .some(.none), .group?, .admin?, nil: false
+        }
+    }
+
+    /// Finishes one leg. After the last one, removes and returns the publish, whose `source` must
+    /// then not be used.
     @inline(__always)
     mutating func finishLeg(of tracker: TrackerRef) -> PublishTracker? {
         let cell = self[tracker]
@@ -46,6 +74,9 @@ struct PublishTrackerTable: ~Copyable {
             cell.pointee.generation == tracker.generation && cell.pointee.remaining > 0,
             "a leg of publish \(tracker) finished twice")
         cell.pointee.remaining -= 1
-        return cell.pointee.remaining == 0 ? slab.remove(tracker.index) : nil
+        guard cell.pointee.remaining == 0 else { return nil }
+        if cell.pointee.isMissed { cell.pointee.outcome = cell.pointee.finalOutcome }
+        cell.pointee.source?.plan.release()
+        return slab.remove(tracker.index)
     }
 }

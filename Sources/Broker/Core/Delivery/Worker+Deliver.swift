@@ -294,10 +294,10 @@ extension Worker {
                     drop(.overflow, message, session)
                     return
                 }
-            case .disconnect, .backpressure, .hold:
+            case .disconnect, .backpressure, .hold, .isolate:
                 recordOverflow(session, isOldest: false)
                 drop(.overflow, message, session)
-                cleanBackpressure.disconnectLater(session.ref)
+                cleanBackpressure.disconnectLater(session.ref, because: DropReason.overflow.cause)
                 return
             }
         }
@@ -308,6 +308,13 @@ extension Worker {
                 record: record, qos: options.qos, retain: options.retain,
                 subscriptionIDs: options.subscriptionIDs.copied()))
         metrics.queued &+= 1
+        if !session.pointee.flags.contains(.reportedNearlyFull), !options.isReplay,
+            queue.hasBecomeNearlyFull(session, by: record.count)
+        {
+            session.pointee.flags.insert(.reportedNearlyFull)
+            let count = session.pointee.windows.queue.count
+            report(.queueNearlyFull, session) { .session(.queueNearlyFull(queuedMessages: count)) }
+        }
         if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session) }
     }
 
@@ -374,7 +381,7 @@ extension Worker {
             isRoutine: isRoutine
         ) {
             let topic = String(decoding: name, as: UTF8.self)
-            let filter = matchedFilter(name, session)
+            let filter = filters.matchedFilter(name, session)
             return record(session, because: cause()) {
                 switch qos {
                 case .atMostOnce:

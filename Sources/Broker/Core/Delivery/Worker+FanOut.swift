@@ -19,6 +19,9 @@ extension Worker {
         }
         var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
         if case .outbox = origin { progress.waits = true }
+        progress.source = PublishSource(
+            plan: plan, publisher: message.publisherHash, tenant: message.tenant)
+        if isolation.plans.isObserving { isolation.plans.observe(message, plan, now: now) }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
@@ -52,7 +55,9 @@ extension Worker {
             }
         }
         if let delayed = cleanBackpressure.takeCurrent() {
-            cleanBackpressure.seal(delayed, .publish(track(&progress)))
+            let tracker = track(&progress)
+            isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+            cleanBackpressure.seal(delayed, .publish(tracker))
         }
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
@@ -422,13 +427,15 @@ extension Worker {
             trackers.addLegs(count, to: tracker)
             return tracker
         }
-        let tracker = trackers.open(progress.origin, legs: count)
+        let tracker = trackers.open(progress.origin, progress.source, legs: count)
         progress.tracker = tracker
         return tracker
     }
 
     func fanOutLegDone(_ tracker: TrackerRef) {
-        if let done = trackers.finishLeg(of: tracker) { finish(done.origin, done.outcome) }
+        guard let done = trackers.finishLeg(of: tracker) else { return }
+        if done.delayedPlan != 0 { isolation.plans.endDelay(done.delayedPlan, now: now) }
+        finish(done.origin, done.outcome)
     }
 
     /// Records that a receiver group failed to store the message. The publish must not be
@@ -458,6 +465,7 @@ struct FanOutProgress {
     /// True for QoS 1 and 2: every receiver group must respond.
     var waits: Bool
     var tracker: TrackerRef?
+    var source: PublishSource?
 
     init(origin: PublishOrigin, waits: Bool) {
         self.origin = origin

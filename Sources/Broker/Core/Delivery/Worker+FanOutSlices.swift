@@ -159,6 +159,9 @@ extension Worker {
         fanOuts.finished(done, of: lane)
         if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {
+            if task.delayed != nil, case .publish(let tracker) = task.end {
+                isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+            }
             if let delayed = task.delayed {
                 cleanBackpressure.seal(delayed, task.end)
             } else {
@@ -243,6 +246,7 @@ extension Worker {
         }
         let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
+            isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
             deferred.add(LostDelivery(tracker: tracker, message: message), at: sender, number)
         }
     }

@@ -31,10 +31,20 @@ extension AdminHandler {
     }
 
     private func findings(_ check: DeliveryCheck, _ session: SessionHandle?) -> [Finding] {
-        DeliveryForecast(
-            check: check, settings: worker.tenants.settings(for: check.name.tenant),
-            nodeLoad: worker.nodeLoad, isLoopLate: worker.overload.isLate(at: worker.now),
-            unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0
+        let settings = worker.tenants.settings(for: check.name.tenant)
+        let key =
+            session.map { SubscriberKey($0) }
+            ?? worker.tenants.slot(of: check.name.tenant).map {
+                SubscriberKey($0, clientID: check.name.clientID)
+            }
+        let names = settings.essentialSubscribers
+        return DeliveryForecast(
+            check: check, settings: settings, nodeLoad: worker.nodeLoad,
+            isLoopLate: worker.overload.isLate(at: worker.now),
+            unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
+            isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },
+            isEssential: names.contains(check.name.clientID, as: .client)
+                || session.map { names.contains($0.pointee.principal, as: .user) } == true
         ).findings(session)
     }
 }

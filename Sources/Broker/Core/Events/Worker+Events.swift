@@ -20,7 +20,7 @@ extension Worker {
         _ message: borrowing Message, _ options: Delivery, _ session: SessionHandle
     ) {
         let topic = message.topicText
-        let filter = matchedFilter(message.topicName, session)
+        let filter = filters.matchedFilter(message.topicName, session)
         let size = message.payload.count
         let packetID = Int(options.packetID)
         describe(options.qos.pushed, session) {
@@ -110,19 +110,6 @@ extension Worker {
         }
     }
 
-    /// The cause of a publish that failed with `code` after it had passed the checks of its
-    /// connection.
-    func publishFailureCause(_ code: ReasonCode) -> EventCause {
-        guard code == .quotaExceeded else {
-            return overload.pressure == .over ? .shortOfMemory : DropReason.storeError.cause
-        }
-        guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
-        return EventCause(
-            "a queue, the QoS 2 outbox or a quota for retained messages is full",
-            "SessionInboxSize", "SessionQueueBytes", "TotalRetainTopics",
-            "TotalRetainMessageSpaceBytes")
-    }
-
     /// Records that a negative PUBACK or PUBREC was sent.
     @inline(never)
     private func recordRefused(_ entry: InboundWindow.Entry, _ session: SessionHandle) {
@@ -131,7 +118,7 @@ extension Worker {
         let isLogged = [.notAuthorized, .topicNameInvalid, .payloadFormatInvalid].contains(code)
         let cause =
             code == .packetIdentifierInUse
-            ? EventCause("the packet identifier is in use") : publishFailureCause(code)
+            ? EventCause("the packet identifier is in use") : overload.publishFailureCause(code)
         report(.publishRefused, session, because: cause, isRoutine: isLogged) {
             .publish(.publishRefused(packetID: Int(entry.packetID), code: code.logText))
         }
@@ -171,23 +158,6 @@ extension Worker {
                 .publish(.pubReced(packetID: packetID, topic: topic, size: size))
             }
         }
-    }
-
-    /// Returns one of the receiver's filters that matches the topic, as the client subscribed to
-    /// it. Returns an empty string if only the inbox knows the filters. This is a linear search, so
-    /// call it only for events that a sink wants.
-    func matchedFilter(_ topic: UnsafeRawBufferPointer, _ session: SessionHandle) -> String {
-        let slots = session.pointee.filters.page(from: 0, limit: WorkerLimits.namedFiltersMax)
-        for slot in slots {
-            guard let whole = filters.filter(slot: slot).map({ [UInt8]($0.filter) }) else {
-                continue
-            }
-            let filter = SharedName(whole)?.filter ?? whole
-            if filter.withUnsafeBytes({ TopicMatch.matches(filter: $0, topic: topic) }) {
-                return String(decoding: whole, as: UTF8.self)
-            }
-        }
-        return ""
     }
 
     // MARK: Session life cycle

@@ -18,7 +18,7 @@ extension Worker {
             switch dropped.reason {
             case .messageExpired: .expired
             case .sessionEnded, .sessionExpired: .sessionClosed
-            case .queueFull: .overflow
+            case .queueFull, .queueNearlyFull: .overflow
             case .qos0Offline: .offlineQoS0
             case .groupEnded: .groupUnavailable
             case .mailboxFull: .mailboxFull
@@ -33,6 +33,9 @@ extension Worker {
         case .queueFull:
             let event = SessionEvent.overflowed(isOldest: true, dropCount: Int(dropped.count))
             report(event, dropped, tenant, dropping: reason)
+        case .queueNearlyFull:
+            let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
+            report(event, dropped, tenant, dropping: nil)
         case .sessionExpired:
             raiseSessionExpired(tenant, clientID: dropped.session.clientID, user: dropped.principal)
             report(.expired(sessionID: sessionID), dropped, tenant, dropping: reason)

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import Policy
 
 /// Tracks whether the node is short of memory or this loop is lagging, and decides on admission.
@@ -129,5 +130,18 @@ struct OverloadController: ~Copyable {
         hasTimer = true
         _ = timers.schedule(
             at: now + WorkerLimits.overloadInterval, token: 0, kind: TimerKind.overload.rawValue)
+    }
+
+    /// The cause of a publish that failed with `code` after it had passed the checks of its
+    /// connection.
+    func publishFailureCause(_ code: ReasonCode) -> EventCause {
+        guard code == .quotaExceeded else {
+            return pressure == .over ? .shortOfMemory : DropReason.storeError.cause
+        }
+        guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
+        return EventCause(
+            "a queue, the QoS 2 outbox or a quota for retained messages is full",
+            "SessionInboxSize", "SessionQueueBytes", "TotalRetainTopics",
+            "TotalRetainMessageSpaceBytes")
     }
 }

@@ -50,6 +50,8 @@ enum Operation {
     case groupProgress(GroupDiversion)
     /// Queries whether a paused publisher's own queue is delaying other publishers.
     case ownQueueProgress(SessionRef)
+    /// Queries a stored queue for the `isolate` policy.
+    indirect case isolation(IsolationQuery)
     /// Proposes a command that an inbox leader on this worker wants appended to its log.
     indirect case leaderCommand(LeaderCommandMessage)
     /// A query whose response is ignored.
@@ -118,6 +120,17 @@ enum PublishOrigin {
         case .none, .group, .admin: return false
         }
     }
+
+    /// Whether the publisher cannot be told of a full queue, and so must wait for room instead.
+    func canBeHeld(_ sessions: borrowing LocalSessionTable) -> Bool {
+        switch self {
+        case .session(let ref, _), .batch(let ref, _, _):
+            return sessions.find(ref)?.pointee.windows.version != .v5
+        // The MQTT version of a QoS 2 publisher with a persistent session is not known here.
+        case .outbox(let task): return task.ready?.isWill == false
+        case .none, .group, .admin: return false
+        }
+    }
 }
 
 /// An outbox entry that this worker is fanning out.
@@ -164,6 +177,9 @@ final class InsertTask {
         self.tenant = tenant
         self.receivers = receivers
     }
+
+    /// Whether the receivers get the message because they share a subscription.
+    var isShared = false
 
     /// Whether a receiver is a shared group. The ID of a group's inbox begins with a zero byte.
     func isForGroup(_ receiver: Int) -> Bool { receivers[receiver].first == 0 }
@@ -239,6 +255,33 @@ struct PublishTracker {
     /// `success`, unless a receiver group has failed.
     var outcome: PublishOutcome
     var generation: UInt32
+    /// The ID of the `DelayedPlan` that counts this publish as delayed; 0 for none.
+    var delayedPlan: UInt32 = 0
+    /// Nil if the message was not routed by its topic. The tracker holds a reference to the plan.
+    var source: PublishSource?
+    /// Whether a stored queue has taken the message.
+    var isStored = false
+    /// Whether the full queue of a subscriber that is not essential has dropped it.
+    var isMissed = false
+    /// The number of shared groups that have no copy of it for that reason.
+    var missedGroups: UInt32 = 0
+
+    /// A message that full queues have dropped is refused only if no subscriber has taken it.
+    var finalOutcome: PublishOutcome {
+        guard isMissed, !isStored, !outcome.reasonCode.isFailure else { return outcome }
+        guard let plan = source?.plan else { return .queueFull }
+        let isTaken =
+            !plan.ownTokens.isEmpty || !plan.otherTokens.isEmpty
+            || plan.groups.count { $0.memberCount > 0 } > missedGroups
+        return isTaken ? outcome : .queueFull
+    }
+}
+
+/// Who has published a message, and who receives it.
+struct PublishSource {
+    let plan: RoutePlan
+    let publisher: UInt64
+    let tenant: TenantSlot
 }
 
 /// Identifies a `PublishTracker` by slab index and generation.

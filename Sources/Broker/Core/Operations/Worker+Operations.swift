@@ -98,6 +98,7 @@ extension Worker {
             groupOrder.endQuery(of: diversion, .decode(result.array), &timers, now: now)
         case .ownQueueProgress(let ref):
             withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
+        case .isolation(let query): handleIsolationResponse(query, isDone ? result.array : nil)
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
             if !isDone { withSession(ref) { resumedReleaseFailed($0) } }

@@ -19,6 +19,7 @@ extension Worker: CommandSplitter {
                 let task = InsertTask(
                     tracker: whole.tracker, tenant: whole.tenant,
                     receivers: whole.receivers.chosen(share.receivers))
+                task.isShared = whole.isShared
                 if commands.isEmpty {
                     operations.replace(token, with: .insert(task))
                     cut.token = token

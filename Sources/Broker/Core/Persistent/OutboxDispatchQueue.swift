@@ -90,6 +90,8 @@ package struct OutboxDispatchQueues {
     /// The count at which idle queues are next evicted. It is twice the number left by the last
     /// eviction, so that busy queues are not scanned for every message.
     private var evictionThreshold: Int
+    /// The outboxes whose queues resume when the outbox timer fires.
+    private var retries: [UInt64] = []
 
     package init(keptMax: Int) {
         self.keptMax = keptMax
@@ -105,5 +107,16 @@ package struct OutboxDispatchQueues {
         guard lanes.count >= evictionThreshold else { return }
         lanes = lanes.filter { !$0.value.unfinished.isEmpty || !$0.value.unknown.isEmpty }
         evictionThreshold = max(keptMax, lanes.count * 2)
+    }
+
+    /// Returns true if no retry was pending, so that the caller must set the timer.
+    mutating func retryLater(_ identity: UInt64) -> Bool {
+        retries.append(identity)
+        return retries.count == 1
+    }
+
+    mutating func takeRetries() -> [UInt64] {
+        defer { retries = [] }
+        return retries
     }
 }

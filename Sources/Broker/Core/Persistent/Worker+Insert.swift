@@ -13,10 +13,35 @@ extension Worker {
         _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
+        let policy = tenants.queuePolicy(message.tenant)
+        var terms = insertTerms(message.tenant, progress)
+        if !terms.isAwaited || isolation.treatsAlike(message.tenant, policy, now: now) {
+            return store(
+                &message, receivers, source, terms, &progress, returning: returned, round: round)
+        }
+        let tenant = message.tenant
+        let treatments = receivers.map {
+            isolation.treatment(of: $0.clientID, tenant, policy, now: now)
+        }
+        let holdsWhenFull = terms.holdsWhenFull
+        for treatment in SubscriberIsolation.Treatment.allCases
+        where treatments.contains(treatment) {
+            terms.isAwaited = treatment != .isolated
+            terms.holdsWhenFull =
+                holdsWhenFull || treatment == .essential && progress.origin.canBeHeld(sessions)
+            let chosen = zip(receivers, treatments).filter { $1 == treatment }.map(\.0)
+            store(&message, chosen, source, terms, &progress, returning: returned, round: round)
+        }
+    }
+
+    private func store(
+        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ terms: InsertTerms, _ progress: inout FanOutProgress, returning returned: GroupReturn?,
+        round: GroupDiversion.Round?
+    ) {
         inserts.begin(
             tenant: tenants.name(of: message.tenant), source: source,
-            expiry: message.remainingSeconds(messageTime),
-            terms: insertTerms(message.tenant, progress))
+            expiry: message.remainingSeconds(messageTime), terms: terms)
         // Use a pointer, to avoid copying the tenant's many settings.
         let tenant = tenants[message.tenant]
         for receiver in receivers {
@@ -55,6 +80,7 @@ extension Worker {
             tracker: progress.waits ? track(&progress) : nil, tenant: tenant,
             receivers: batch.receivers)
         task.returning = returned
+        task.isShared = returned != nil
         guard propose(batch, task, mayExceedLimits: input.reading != nil) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.
@@ -130,6 +156,7 @@ extension Worker {
     private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> PublishOutcome? {
         var failure: PublishOutcome?
         var storedCount = 0
+        var isTaken = false
         for index in 0..<result.count {
             switch result[index] {
             case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
@@ -160,14 +187,35 @@ extension Worker {
                     let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
                     guard policy.slowsPublishers else { continue }
                 }
-                failure = failure ?? .queueFull
+                if !recordMiss(task, index) { failure = failure ?? .queueFull }
             case .rejected: failure = .refused(.quotaExceeded)
-            case .qos0NotQueued: break
+            case .qos0NotQueued: isTaken = true
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
         if storedCount > 0 { recordDelivered(task.tenant, storedCount) }
+        if isTaken || storedCount > 0, let tracker = task.tracker {
+            trackers[tracker].pointee.isStored = true
+        }
         return failure
+    }
+
+    /// Handles a receiver whose full queue has dropped the message. Returns false if the tenant's
+    /// policy is not `isolate`, so that any such receiver fails the publish.
+    private func recordMiss(_ task: InsertTask, _ receiver: Int) -> Bool {
+        guard tenants.queuePolicy(task.tenant).isolates, let tracker = task.tracker else {
+            return false
+        }
+        trackers.recordMiss(of: tracker, isShared: task.isShared || task.isForGroup(receiver))
+        guard tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return true }
+        let name = SessionName(
+            tenant: tenants.name(of: task.tenant), clientID: Array(task.receivers[receiver]))
+        if task.returning.flatMap({ isEssential($0.group, task.tenant) }) == true
+            || isEssential(name, task.tenant, missed: tracker) == true
+        {
+            trackers.recordEssentialMiss(of: tracker)
+        }
+        return true
     }
 
     private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
@@ -209,16 +257,8 @@ extension Worker {
         let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
         countDrop(
             reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
-            isClientMessage: isPublishedByClient(task)
+            isClientMessage: trackers.isFromClient(task.tracker)
         ) { record(task.tenant, name) { .session(event) } }
-    }
-
-    private func isPublishedByClient(_ task: InsertTask) -> Bool {
-        guard let tracker = task.tracker else { return false }
-        switch trackers[tracker].pointee.origin {
-        case .session, .batch, .outbox: return true
-        case .none, .group, .admin: return false
-        }
     }
 
     /// Reports that a range rejected a message for its receivers, or that the outcome is unknown.

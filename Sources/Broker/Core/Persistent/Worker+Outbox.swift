@@ -124,11 +124,10 @@ extension Worker {
             outboxQueues[identity]?.putBack(ready) == true
         else { return }
         // Use one timer for all sources. Separate timers would each retry every source.
-        if outboxRetries.isEmpty {
+        if outboxQueues.retryLater(identity) {
             _ = timers.schedule(
                 at: now + WorkerLimits.outboxRetryAfter, token: 0, kind: TimerKind.outbox.rawValue)
         }
-        outboxRetries.append(identity)
     }
 
     /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
@@ -138,8 +137,7 @@ extension Worker {
     }
 
     func retryOutboxes() {
-        let retries = outboxRetries
-        outboxRetries = []
+        let retries = outboxQueues.takeRetries()
         for identity in retries {
             outboxQueues[identity]?.resume()
             advanceOutbox(identity)

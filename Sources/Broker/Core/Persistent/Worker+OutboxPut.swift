@@ -16,7 +16,7 @@ extension Worker {
         let name = sessionName(session)
         let record = message.record()
         var options: OutboxPutCommand.Options = isRedelivery ? .isRedelivery : []
-        if session.pointee.windows.version == .v5, awaitsOutcomes(session) {
+        if session.pointee.windows.version == .v5, session.pointee.awaitsOutcomes {
             options.insert(.isRefusable)
         }
         let command = OutboxPutCommand(
@@ -35,7 +35,8 @@ extension Worker {
     func outboxPutDone(_ serial: UInt32, _ result: OutboxPutResult?, _ session: SessionHandle) {
         let item = result?.items.first
         switch item?.status {
-        case .ok where awaitsOutcomes(session), .crowded where awaitsOutcomes(session):
+        case .ok where session.pointee.awaitsOutcomes,
+            .crowded where session.pointee.awaitsOutcomes:
             awaitOutcome(serial: serial, sequence: item?.sequence ?? 0, session)
         case .ok, .duplicate: completePublish(serial, .success, session)
         case .crowded:
@@ -105,7 +106,7 @@ extension Worker {
             stored.resumedIDs.remove(packet.packetID) != nil
         else { return true }
         if packet.qos == .exactlyOnce {
-            guard awaitsOutcomes(session) else { return true }
+            guard session.pointee.awaitsOutcomes else { return true }
             awaitRedelivered(packet.packetID, session)
             return false
         }
@@ -115,13 +116,6 @@ extension Worker {
         }
         resumedReleaseFailed(session)
         return false
-    }
-
-    /// The number of publishes from earlier connections that the client has not resumed. They do
-    /// not count against the MQTT 5.0 Receive Maximum, which starts afresh with each connection.
-    func resumedCount(_ session: SessionHandle) -> Int {
-        guard !session.pointee.windows.pausesAtLimit else { return 0 }
-        return session.pointee.stored?.resumedIDs.count ?? 0
     }
 
     /// Disconnects the client, because the packet ID may still be stored and the next message with

@@ -29,38 +29,15 @@ extension Worker {
         }
         if restarts { stored.restart() }
         stored.messagesGranted = max(
-            stored.messagesGranted, stored.messagesFinished + creditMessages(session))
-        stored.bytesGranted = max(stored.bytesGranted, stored.bytesFinished + creditBytes(session))
+            stored.messagesGranted,
+            stored.messagesFinished + session.pointee.creditMessages(tenants))
+        stored.bytesGranted = max(
+            stored.bytesGranted, stored.bytesFinished + session.pointee.creditBytes(tenants))
         return CreditMessage(
             session: sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
             cursor: stored.cursor, restarts: restarts,
             messagesTotal: UInt64(stored.messagesGranted),
             bytesTotal: UInt64(stored.bytesGranted))
-    }
-
-    /// The message credit: as many messages as the client accepts. A client that reads slowly gets
-    /// only the tenant's minimum send window.
-    func creditMessages(_ session: SessionHandle) -> Int {
-        let earned = min(
-            session.pointee.windows.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
-            WorkerLimits.pushCreditMessagesMax)
-        let most = min(
-            Int(session.pointee.windows.receiveMaximum),
-            max(earned, WorkerLimits.pushCreditMessages))
-        guard session.pointee.flags.contains(.outputFull) else { return most }
-        return min(most, tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
-    }
-
-    /// The byte credit. For a client with a bandwidth limit, it is at most one second of that
-    /// bandwidth.
-    func creditBytes(_ session: SessionHandle) -> Int {
-        guard session.pointee.flags.contains(.metersOutput) else {
-            let window = session.pointee.windows.pacer.windowBytes
-            return min(max(window, WorkerLimits.pushCreditBytes), WorkerLimits.pushCreditBytesMax)
-        }
-        let limit = tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
-        return limit == 0
-            ? WorkerLimits.pushCreditBytes : min(limit, WorkerLimits.pushCreditBytes)
     }
 
     /// Handles a push of entries from a persistent session's queue, in sequence order.
@@ -109,7 +86,7 @@ extension Worker {
                     continue
                 }
                 guard stored.take(entry) else { continue }
-                if stored.waiting.isEmpty, mayPush(entry, session) {
+                if stored.waiting.isEmpty, session.pointee.mayPush(entry) {
                     push(entry, block, stored, session)
                     guard session.pointee.phase == .live else { return }
                 } else if entry.sequence == 0, stored.isWaitingFull {
@@ -130,21 +107,9 @@ extension Worker {
         finishStored(0, size: entry.record.count, session)
     }
 
-    /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
-    /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
-    /// up by messages from shared groups or an earlier leader.
-    private func mayPush(_ entry: PushMessage.Entry, _ session: SessionHandle) -> Bool {
-        if session.pointee.flags.contains(.outputHeld), !entry.flags.owesPubrel { return false }
-        if entry.flags.qos == 0 { return true }
-        // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
-        // in between.
-        return session.pointee.windows.outbound.hasRoom(for: entry.sequence)
-            && (entry.flags.owesPubrel || session.pointee.windows.hasSendQuota)
-    }
-
     func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
-            mayPush(entry, session)
+            session.pointee.mayPush(entry)
         {
             stored.removeFirstWaiting()
             push(entry, nil, stored, session)

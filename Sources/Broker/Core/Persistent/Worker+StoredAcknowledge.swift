@@ -86,7 +86,8 @@ extension Worker {
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
         let bytesLeft = stored.bytesGranted - stored.bytesFinished
         let isCreditLow =
-            messagesLeft <= creditMessages(session) / 2 || bytesLeft <= creditBytes(session) / 2
+            messagesLeft <= session.pointee.creditMessages(tenants) / 2
+            || bytesLeft <= session.pointee.creditBytes(tenants) / 2
         if isCreditLow || !mayHoldAcknowledgements(stored, session) {
             proposeAcknowledgements(stored, session, ref)
         } else if !stored.acknowledgements.isEmpty, !stored.marks.contains(.held) {

@@ -96,7 +96,7 @@ extension Worker {
         } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
             closeConnection(
                 session, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
-                because: publishFailureCause(outcome.reasonCode))
+                because: overload.publishFailureCause(outcome.reasonCode))
         } else {
             completePublish(serial, count: count, outcome.reasonCode, session)
         }
@@ -125,7 +125,7 @@ extension Worker {
                 closeConnection(
                     session,
                     .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
-                    because: publishFailureCause(entry.reasonCode))
+                    because: overload.publishFailureCause(entry.reasonCode))
                 return
             }
             sendAcknowledgement(
@@ -176,7 +176,9 @@ extension Worker {
             deliverQueued(queued, session)
             queued.releaseAll()
         }
-        if !session.pointee.flags.contains(.outputFull) { session.pointee.flags.remove(.slow) }
+        if !session.pointee.flags.contains(.outputFull) {
+            session.pointee.flags.subtract([.slow, .reportedNearlyFull])
+        }
         if let share = session.pointee.cold?.share, !share.workersNotifiedBusy.isEmpty,
             canSendNow(session)
         {

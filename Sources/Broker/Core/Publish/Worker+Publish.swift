@@ -373,7 +373,7 @@ extension Worker {
         var resumed = 0
         if session.pointee.windows.isStored, session.pointee.windows.inbound.unreleased.count > 0 {
             guard settleResumed(packet, session) else { return nil }
-            resumed = resumedCount(session)
+            resumed = session.pointee.resumedCount
         }
         let verdict = session.pointee.windows.receivePublish(
             packetID: packet.packetID, qos: packet.qos, limit: limit + resumed,

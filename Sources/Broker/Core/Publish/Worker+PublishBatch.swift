@@ -250,6 +250,8 @@ extension Worker {
         var progress = FanOutProgress(
             origin: .batch(session.ref, serial: serial, count: UInt32(batch.count)),
             waits: run.first.qos != .atMostOnce)
+        progress.source = PublishSource(
+            plan: plan, publisher: session.pointee.publisherHash, tenant: session.pointee.tenant)
         withCommonMessage(bytes, session) { message in
             for other in plan.addresses {
                 let tokens = UnsafeBufferPointer(rebasing: plan.otherTokens[other.tokenRange])

@@ -59,6 +59,10 @@ struct Session: ~Copyable {
         static let cleanStart = Flags(rawValue: 1)
         /// Output is above the high watermark: QoS 1 and 2 wait in the queue.
         static let outputFull = Flags(rawValue: 1 << 2)
+        /// The client sent no client id, so it is assigned a different one on each connection.
+        static let hasAssignedID = Flags(rawValue: 1 << 1)
+        /// The queue was reported as nearly full and has not been empty since.
+        static let reportedNearlyFull = Flags(rawValue: 1 << 7)
         /// A DISCONNECT with reason code 0 was received, so the will is discarded.
         static let willDiscarded = Flags(rawValue: 1 << 3)
         static let problemInformation = Flags(rawValue: 1 << 4)
@@ -147,6 +151,15 @@ struct Session: ~Copyable {
             invariantFailed("a session in phase \(phase) cannot handle \(event)")
         }
         phase = next
+    }
+
+    /// Whether the connection was opened and then closed, reset or abandoned without sending any
+    /// MQTT byte.
+    func isHealthCheck(endedBy event: Event) -> Bool {
+        guard phase == .awaitsConnect,
+            cold?.handshake.hasSentBytes != true
+        else { return false }
+        return [.channelError, .connectTimeout, .byServer].contains(event.kind)
     }
 }
 

@@ -22,6 +22,7 @@ extension Worker {
         guard tenants.hasStaleSettings else { return }
         let changed = tenants.refreshSettings()
         guard !changed.isEmpty else { return }
+        for tenant in changed { isolation.settingsChanged(of: tenant) }
         // If a sweep is in progress, restart it so that it covers both changes.
         sweep.tenants.formUnion(changed)
         sweep.next = 0

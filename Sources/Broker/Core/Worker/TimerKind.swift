@@ -34,4 +34,6 @@ enum TimerKind: UInt32 {
     case readAhead = 35
     /// A QoS 2 publish may have missed the outcome that its outbox sent.
     case outboxOutcome = 36
+    /// Judges whether delayed publishes harm other subscribers.
+    case delayReview = 37
 }

@@ -63,6 +63,7 @@ extension Worker {
         case .inboxCommand: receiveLeaderCommand(body)
         case .memberRoom: receiveMemberRoom(body, from: sender)
         case .outboxOutcome: receiveOutboxOutcome(body)
+        case .isolation: receiveIsolation(body, from: sender)
         case .delivery: receiveDelivery(body, from: sender)
         case .deliveryDone: receiveDeliveryDone(body, from: sender)
         case .deliveryReturned: receiveDeliveryReturned(body, from: sender)

@@ -68,6 +68,7 @@ extension Worker {
         case .cleanDelays: withSession(SessionRef(token: due.token)) { checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
+        case .delayReview: reviewDelays()
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
             withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }

@@ -113,6 +113,7 @@ package final class Worker<Port: WorkerPort> {
     var cleanBackpressure = CleanSessionBackpressure()
     var storedBackpressure = StoredBackpressure()
     var pausedPublishers = PausedPublishers()
+    var isolation = SubscriberIsolation()
 
     // Persistent sessions.
     let inserts = InsertBatches()
@@ -123,8 +124,6 @@ package final class Worker<Port: WorkerPort> {
     var acknowledging = AcknowledgingSessions()
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues = OutboxDispatchQueues(keptMax: WorkerLimits.outboxQueuesMax)
-    /// The publishers whose outbox queues resume when the outbox timer fires.
-    var outboxRetries: [UInt64] = []
 
     // Shared groups.
     var groupOrder: GroupOrder

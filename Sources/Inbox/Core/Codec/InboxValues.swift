@@ -185,12 +185,16 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     case sessionExpired = 5
     /// A QoS 0 message for a session whose worker cannot keep up.
     case mailboxFull = 6
+    /// A warning: nothing was dropped yet, and the count is that of the queued messages.
+    case queueNearlyFull = 7
 
     /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
         case .sessionEnded, .sessionExpired: true
-        case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull: false
+        case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull,
+            .queueNearlyFull:
+            false
         }
     }
 }

@@ -250,4 +250,20 @@ extension InboxMachine {
 extension SessionQueue {
     /// The number of QoS 1 and 2 messages.
     fileprivate var reliableMessages: UInt64 { UInt64(messages - qos0Messages) }
+
+    /// Called on the leader after each insert. Returns true once when the queue passes three
+    /// quarters of a limit, and again only after it has been below half.
+    @inline(__always)
+    func becomesNearlyFull(_ limits: QueueLimits) -> Bool {
+        let (messagesMax, bytesMax) = (UInt64(limits.messagesMax), limits.bytesMax)
+        if reliableMessages <= messagesMax / 2, bytes <= bytesMax / 2 {
+            wasNearlyFull = false
+            return false
+        }
+        guard !wasNearlyFull else { return false }
+        wasNearlyFull =
+            messagesMax > 0 && reliableMessages > InboxLimits.nearlyFull(messagesMax)
+            || bytesMax > 0 && bytes > InboxLimits.nearlyFull(bytesMax)
+        return wasNearlyFull
+    }
 }

@@ -135,6 +135,9 @@ extension InboxMachine {
         if let source = insertion.head.source { mark(index, source, output) }
         let queue = queue(index)
         enqueue(index, queue, receiver, &insertion, output)
+        if insertion.isLeader, queue.becomesNearlyFull(sessions[index].pointee.limits) {
+            reportDropped(index, .queueNearlyFull, Int(queue.messages), output)
+        }
         if isCongested(index, queue, receiver.options, terms) { return .storedCongested }
         return droppedOldest > 0 ? .storedDroppingOldest : .stored
     }

@@ -219,7 +219,8 @@ package final class InboxMachine: RangeMachine {
                 .ticketSecrets,
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
-                .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:
+                .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
+                .isolation:
                 break
             }
         }

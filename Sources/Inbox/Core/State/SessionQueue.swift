@@ -59,6 +59,8 @@ final class SessionQueue {
     /// Messages that were queued when publishers were first slowed; 0 while they are not slowed.
     /// Only the leader reads it, and it is not stored.
     var congestionLevel: UInt32 = 0
+    /// Whether the leader has reported the queue as nearly full. It is not part of the state.
+    var wasNearlyFull = false
     /// The ledger line that charges the queue's bytes to the tenant's storage.
     private var line: UsageLedger.Line
     /// The state machine's totals, which include this queue.

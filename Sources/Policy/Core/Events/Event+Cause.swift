@@ -83,6 +83,11 @@ extension SessionEvent {
                 "the session expired; its subscriptions and queued messages were discarded",
                 "MaxSessionExpirySeconds")
         case .slowConsumer: EventCause("the client reads more slowly than messages arrive")
+        case .queueNearlyFull:
+            EventCause(
+                "the subscriber's queue is three quarters full", "SessionInboxSize",
+                "SessionQueueBytes")
+        case .subscriberIsolated: .subscriberIsolated
         case .tenantDerived:
             EventCause(
                 "the part of the user name before the slash became the tenant, which is not "
@@ -93,4 +98,11 @@ extension SessionEvent {
             nil
         }
     }
+}
+
+extension EventCause {
+    package static let subscriberIsolated = EventCause(
+        "the subscriber has kept messages from other subscribers for too long, and now loses "
+            + "messages instead of slowing its publishers", "SlowConsumerBudgetSeconds",
+        "EssentialSubscribers")
 }

@@ -135,4 +135,6 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case replicaDiverged
     case replicaDamaged
     case rangeUnresolved
+    case queueNearlyFull
+    case subscriberIsolated
 }

@@ -164,6 +164,8 @@ package enum EventTable {
         row(.replicaDiverged, "REPLICA_DIVERGED", .node, .error),
         row(.replicaDamaged, "REPLICA_DAMAGED", .node, .error),
         row(.rangeUnresolved, "RANGE_UNRESOLVED", .node, .error),
+        row(.queueNearlyFull, "QUEUE_NEARLY_FULL", .session, .warning),
+        row(.subscriberIsolated, "SUBSCRIBER_ISOLATED", .session, .warning),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -13,6 +13,11 @@ public enum SessionEvent: Equatable, Sendable {
     case storedDropped(reason: DropReason)
     /// A user name of the form `tenant/user` named a tenant that is not configured.
     case tenantDerived(username: String)
+    /// The queue of a session or shared group has become three quarters full.
+    case queueNearlyFull(queuedMessages: Int)
+    /// A subscriber has used up its budget for delaying other subscribers. For `seconds` it loses
+    /// messages instead of slowing its publishers.
+    case subscriberIsolated(seconds: Int)
 
     var described: EventDescription {
         switch self {
@@ -43,6 +48,10 @@ public enum SessionEvent: Equatable, Sendable {
             )
         case .storedDropped(let reason): (.storedDropped, [("reason", .text(reason.name))])
         case .tenantDerived(let username): (.tenantDerived, [("username", .text(username))])
+        case .queueNearlyFull(let queuedMessages):
+            (.queueNearlyFull, [("queuedMessages", .number(queuedMessages))])
+        case .subscriberIsolated(let seconds):
+            (.subscriberIsolated, [("seconds", .number(seconds))])
         case .retainedDropped(let topic, let reason):
             (.retainedDropped, [("topic", .text(topic)), ("reason", .text(reason.name))])
         }

@@ -218,7 +218,7 @@ extension ConfigurationDecoder {
     /// and the setting does not take a list.
     private static func settingText(_ assignment: OptionAssignment, _ row: SettingRow) -> String? {
         if assignment.isMissing { return nil }
-        if case .groups = row.field { return assignment.value.items.joined(separator: ",") }
+        if row.isList { return assignment.value.items.joined(separator: ",") }
         guard case .scalar(let text) = assignment.value else { return nil }
         return text
     }

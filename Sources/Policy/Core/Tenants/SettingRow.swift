@@ -31,8 +31,8 @@ package enum SettingUnit: String, Sendable {
     case perSecond = "1/s"
 }
 
-/// The stored form of a setting's value. Flags are 0 or 1, policies are their raw value, and group
-/// names are text.
+/// The stored form of a setting's value. Flags are 0 or 1, policies are their raw value, and lists
+/// of names are text.
 package enum SettingValue: Equatable, Sendable {
     case number(Int)
     case text(String)
@@ -52,6 +52,7 @@ package struct SettingRow: Sendable {
         case optionalNumber(WritableKeyPath<TenantSettings, Int?> & Sendable, ClosedRange<Int>)
         case policy(WritableKeyPath<TenantSettings, SlowConsumerPolicy> & Sendable)
         case groups(WritableKeyPath<TenantSettings, GroupNames> & Sendable)
+        case subscribers(WritableKeyPath<TenantSettings, EssentialSubscribers> & Sendable)
     }
 
     /// The stored form of `auto`.
@@ -86,6 +87,7 @@ package struct SettingRow: Sendable {
         case .optionalNumber(let path, _): .number(settings[keyPath: path] ?? Self.auto)
         case .policy(let path): .number(Int(settings[keyPath: path].rawValue))
         case .groups(let path): .text(settings[keyPath: path].text)
+        case .subscribers(let path): .text(settings[keyPath: path].text)
         }
     }
 
@@ -103,7 +105,9 @@ package struct SettingRow: Sendable {
             settings[keyPath: path] = SlowConsumerPolicy(rawValue: UInt8(value)) ?? .dropNewest
         case (.groups(let path), .text(let text)):
             settings[keyPath: path] = GroupNames(text) ?? GroupNames()
-        case (.groups, .number), (_, .text): break
+        case (.subscribers(let path), .text(let text)):
+            settings[keyPath: path] = EssentialSubscribers(text) ?? EssentialSubscribers()
+        case (.groups, .number), (.subscribers, .number), (_, .text): break
         }
     }
 
@@ -117,9 +121,13 @@ package struct SettingRow: Sendable {
             range.contains(value) || value == Self.auto
         case (.policy, .number(let value)): (0..<SlowConsumerPolicy.allCases.count).contains(value)
         case (.groups, .text(let text)): GroupNames(text)?.text == text
-        case (.groups, .number), (_, .text): false
+        case (.subscribers, .text(let text)): EssentialSubscribers(text)?.text == text
+        case (.groups, .number), (.subscribers, .number), (_, .text): false
         }
     }
+
+    /// Whether the value is a list of names, which a file may write as a sequence.
+    package var isList: Bool { if case .text = defaultValue { true } else { false } }
 
     package var defaultValue: SettingValue { read(.standard) }
 
@@ -154,6 +162,9 @@ package struct SettingRow: Sendable {
             return SlowConsumerPolicy.allCases.map(\.name).joined(separator: ", ")
         case .groups:
             return "comma-separated names (at most \(GroupNames.bytesMax) bytes), or * for all"
+        case .subscribers:
+            return "comma-separated client:ID, user:NAME or group:NAME (at most "
+                + "\(EssentialSubscribers.bytesMax) bytes); a final * matches any ending"
         }
     }
 
@@ -177,6 +188,7 @@ package struct SettingRow: Sendable {
         case .policy:
             SlowConsumerPolicy.allCases.first { $0.name == text }.map { .number(Int($0.rawValue)) }
         case .groups: GroupNames(text).map { .text($0.text) }
+        case .subscribers: EssentialSubscribers(text).map { .text($0.text) }
         }
     }
 

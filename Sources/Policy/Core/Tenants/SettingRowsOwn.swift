@@ -4,10 +4,22 @@ let apusSettingRows: [SettingRow] = [
     SettingRow(
         101, "SlowConsumerPolicy", .policy(\.slowConsumerPolicy),
         .none, .nextPacket,
-        "What happens when a queue fills up. `backpressure` slows publishers down while the "
-            + "subscriber is connected, and refuses messages (0x97) for the full queue of an "
-            + "offline subscriber. `hold` also makes MQTT 3.x publishers wait for such a queue. "
+        "What happens when a queue fills up. `isolate` slows its publishers down as long as that "
+            + "harms no other subscriber. `backpressure` always slows them while the subscriber "
+            + "is connected, and refuses messages (0x97) for the full queue of an offline "
+            + "subscriber. `hold` also makes MQTT 3.x publishers wait for such a queue. "
             + "See Docs/GUARANTEES.md."),
+    SettingRow(
+        152, "SlowConsumerBudgetSeconds",
+        .number(\.slowConsumerBudgetSeconds, 0...300, unlimited: nil),
+        .seconds, .nextPacket,
+        "With `isolate`: how long in five minutes a subscriber may keep messages from other "
+            + "subscribers. Beyond that it loses messages instead."),
+    SettingRow(
+        153, "EssentialSubscribers", .subscribers(\.essentialSubscribers),
+        .none, .nextPacket,
+        "With `isolate`: the clients, users and shared groups that must not lose a message. Their "
+            + "publishers wait or are refused."),
     SettingRow(
         150, "SlowConsumerTimeoutSeconds",
         .number(\.slowConsumerTimeoutSeconds, 1...3_600, unlimited: nil),

@@ -15,9 +15,12 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
     case backpressure = 3
     /// Like `backpressure`, but an MQTT 3.x publisher waits until the full queue has room.
     case hold = 4
+    /// Like `backpressure`, until a subscriber has delayed other subscribers for longer than its
+    /// budget. It then loses messages instead. A publish is refused only if no subscriber took it.
+    case isolate = 5
 
     /// Whether acknowledgements are delayed while a connected subscriber's queue is nearly full.
-    package var slowsPublishers: Bool { self == .backpressure || self == .hold }
+    package var slowsPublishers: Bool { self == .isolate || self == .backpressure || self == .hold }
 
     /// The name used in the configuration and the API.
     package var name: String {
@@ -27,6 +30,7 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
         case .disconnect: "disconnect"
         case .backpressure: "backpressure"
         case .hold: "hold"
+        case .isolate: "isolate"
         }
     }
 }
@@ -101,7 +105,8 @@ package struct TenantSettings: Equatable, Sendable {
     package var slowConsumerTimeoutSeconds = 10
     package var qos0DropOldest = false
     package var queueQoS0Offline = false
-    package var slowConsumerPolicy = SlowConsumerPolicy.backpressure
+    package var slowConsumerPolicy = SlowConsumerPolicy.isolate
+    package var slowConsumerBudgetSeconds = 10
 
     // Quotas and rate limits of the whole tenant. 0 means unlimited.
     package var totalConnections = 0
@@ -126,7 +131,8 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainMatchPerSecond = 0
     package var totalRetainMatchBytesPerSecond = 0
 
-    // Declared last because it is large and rarely read.
+    // Declared last because they are large and rarely read.
+    package var essentialSubscribers = EssentialSubscribers()
     package var clusterWideGroups = GroupNames()
 
     package init() {}

@@ -11,6 +11,10 @@ struct DeliveryForecast {
     let isLoopLate: Bool
     /// The bytes that the client's connection has not sent yet.
     let unsentBytes: Int
+    /// The time for which the client stays isolated, or nil if it is not.
+    let isolation: Duration?
+    /// Whether the client is known to be an essential subscriber.
+    let isEssential: Bool
 
     /// `session` is nil if the client has no connection.
     func findings(_ session: SessionHandle?) -> [Finding] {
@@ -28,6 +32,7 @@ struct DeliveryForecast {
         case (.subscriber, nil): found = offlineQueue()
         case (.publisher, nil), (.unsubscribed, nil), (.groupMember, nil): break
         }
+        if check.role == .subscriber { found.append(isolationFinding) }
         return found.compactMap { $0 }
     }
 
@@ -196,6 +201,16 @@ struct DeliveryForecast {
         return [diskFinding, full ?? queued]
     }
 
+    private var isolationFinding: Finding? {
+        guard let isolation, settings.slowConsumerPolicy == .isolate, !isEssential else {
+            return nil
+        }
+        return Finding(
+            "isolated", .mayPrevent,
+            "For another \(isolation.components.seconds) s, the client is isolated: "
+                + EventCause.subscriberIsolated.explained(settings) + ".")
+    }
+
     private var diskFinding: Finding? {
         guard nodeLoad.isDiskFull else { return nil }
         return Finding(
@@ -216,10 +231,12 @@ struct DeliveryForecast {
             case .dropNewest: (.prevents, "New messages are dropped.")
             case .dropOldest: (.delays, "The oldest message is dropped to make room.")
             case .disconnect: (.prevents, "New messages are dropped and end the connection.")
-            case .backpressure where isOnline, .hold where isOnline:
+            case .isolate where !isEssential && (!isOnline || isolation != nil):
+                (.prevents, "New messages are dropped for this client.")
+            case .backpressure where isOnline, .hold where isOnline, .isolate where isOnline:
                 (.delays, "Publishers are slowed down until the client catches up.")
             case .backpressure: (.prevents, "New messages are refused.")
-            case .hold: (.mayPrevent, "MQTT 3.x publishers wait, and others are refused.")
+            case .hold, .isolate: (.mayPrevent, "MQTT 3.x publishers wait, and others are refused.")
             }
         if check.qos == .atMostOnce {
             (effect, outcome) = (

@@ -1,0 +1,181 @@
+import Base
+import Dist
+import Policy
+
+/// A route plan whose messages have had their acknowledgements delayed, and what is known about who
+/// suffers from that.
+///
+/// A delayed publisher sends less on all of its topics. The delay therefore harms a subscriber of
+/// this plan, or of another plan that the same publishers use, if that subscriber is keeping up.
+/// Owned by `DelayedPlans`; holds a reference to each of its plans.
+final class DelayedPlan {
+    /// A question that shows whether a subscriber keeps up.
+    enum Probe {
+        /// Does a clean session of that worker with one of these filters keep up?
+        case sessions(WorkerAddress, tokens: [UInt64])
+        /// Does the queue of this persistent session or group keep up?
+        case queue(clientID: [UInt8], Place)
+    }
+
+    /// A stored receiver's position among those of the watched plans.
+    struct Place {
+        fileprivate let position: Int
+    }
+
+    let id: UInt32
+    let tenant: TenantSlot
+    let plan: RoutePlan
+    let createdAt: Instant
+    /// The number of publishes that are delayed now.
+    private var delayedCount = 0
+    private var delayedAt: Instant
+    /// The publisher of the last delayed message. It selects the member of an ordered group.
+    private var publisher: UInt64 = 0
+    private(set) var publishers: [UInt64] = []
+    /// Keys of `StoredBackpressure`.
+    private(set) var queues: [UInt64] = []
+    private var otherPlans: [(plan: RoutePlan, usedAt: Instant)] = []
+    private var harmsUntil = Instant.zero
+    /// The stored receiver at which the next probes begin. It stays at one that keeps up.
+    private var cursor = 0
+
+    init(id: UInt32, _ source: PublishSource, now: Instant) {
+        source.plan.retain()
+        (self.id, tenant, plan) = (id, source.tenant, source.plan)
+        (createdAt, delayedAt) = (now, now)
+    }
+
+    deinit {
+        plan.release()
+        for other in otherPlans { other.plan.release() }
+    }
+
+    var isDelayed: Bool { delayedCount > 0 }
+    func isHarmful(at now: Instant) -> Bool { now < harmsUntil }
+    func isOutdated(at now: Instant) -> Bool {
+        !isDelayed && now - delayedAt > IsolationLimits.planMemory
+    }
+
+    // MARK: Delays
+
+    func beginDelay(of publisher: UInt64) {
+        delayedCount += 1
+        self.publisher = publisher
+    }
+
+    func endDelay(now: Instant) {
+        delayedCount -= 1
+        delayedAt = now
+    }
+
+    /// Returns false if too many publishers are observed already.
+    func observe(_ publisher: UInt64) -> Bool {
+        guard publishers.count < IsolationLimits.publishersPerPlan else { return false }
+        publishers.append(publisher)
+        return true
+    }
+
+    func add(queue: UInt64) {
+        if queues.count < IsolationLimits.queuesPerPlan, !queues.contains(queue) {
+            queues.append(queue)
+        }
+    }
+
+    func keepQueues(where isDelaying: (UInt64) -> Bool) { queues.removeAll { !isDelaying($0) } }
+
+    /// Records that one of the delayed publishers has published with another plan.
+    func add(_ other: RoutePlan, now: Instant) {
+        guard other.base != plan.base else { return }
+        if let known = otherPlans.firstIndex(where: { $0.plan.base == other.base }) {
+            otherPlans[known].usedAt = now
+            return
+        }
+        if otherPlans.count == IsolationLimits.otherPlansPerPlan {
+            // Keep the plans that have shown harm. Otherwise give each plan its turn.
+            if isHarmful(at: now) { return }
+            otherPlans.removeFirst().plan.release()
+        }
+        other.retain()
+        otherPlans.append((other, now))
+    }
+
+    // MARK: Probes
+
+    /// Returns the probes of one review. `own` is the address of this worker.
+    func nextProbes(own: WorkerAddress, now: Instant) -> [Probe] {
+        otherPlans.removeAll { other in
+            guard now - other.usedAt > IsolationLimits.planMemory else { return false }
+            other.plan.release()
+            return true
+        }
+        let plans = [plan] + otherPlans.map(\.plan)
+        var probes = plans.flatMap { plan in
+            plan.cleanReceivers(own: own, publisher: publisher).map {
+                Probe.sessions($0.address, tokens: $0.tokens)
+            }
+        }
+        let total = plans.reduce(0) { $0 + $1.stored.count + $1.groups.count }
+        let count = min(total, IsolationLimits.queueProbesPerReview)
+        for step in 0..<count {
+            let place = Place(position: (cursor + step) % total)
+            if let id = queue(at: place, of: plans) { probes.append(.queue(clientID: id, place)) }
+        }
+        if total > 0 { cursor = (cursor + count) % total }
+        return probes
+    }
+
+    private func queue(at place: Place, of plans: [RoutePlan]) -> [UInt8]? {
+        var position = place.position
+        for plan in plans {
+            if position < plan.stored.count {
+                return [UInt8](plan.string(plan.stored[position].clientID))
+            }
+            position -= plan.stored.count
+            if position < plan.groups.count {
+                return plan.queue(of: plan.groups[position], publisher: publisher)
+            }
+            position -= plan.groups.count
+        }
+        return nil
+    }
+
+    /// Records that a probe has found a subscriber that keeps up.
+    func recordWitness(at place: Place?, now: Instant) {
+        harmsUntil = now + IsolationLimits.witnessValidity
+        if let place { cursor = place.position }
+    }
+
+    /// The clean sessions that may cause the delay. Members of essential groups are left out.
+    func suspects(
+        own: WorkerAddress, _ names: EssentialSubscribers
+    ) -> [(address: WorkerAddress, tokens: [UInt64])] {
+        plan.cleanReceivers(own: own, publisher: publisher) {
+            !names.contains(plan.string($0.name), as: .group)
+        }
+    }
+}
+
+extension RoutePlan {
+    /// The filters through which clean sessions get this publisher's messages, by worker. A `$share`
+    /// group is judged by its queue instead.
+    fileprivate func cleanReceivers(
+        own: WorkerAddress, publisher: UInt64, groups isWanted: (PlanGroup) -> Bool = { _ in true }
+    ) -> [(address: WorkerAddress, tokens: [UInt64])] {
+        let most = IsolationLimits.tokensPerMessage
+        var found = addresses.map { ($0.address, Array(otherTokens[$0.tokenRange].prefix(most))) }
+        if !ownTokens.isEmpty { found.append((own, Array(ownTokens.prefix(most)))) }
+        for group in groups where group.isOrdered && group.memberCount > 0 && isWanted(group) {
+            let member = members[orderedMember(of: group, publisherHash: publisher)]
+            if !member.isStored { found.append((member.address, [member.token])) }
+        }
+        return found
+    }
+
+    /// The stored queue that shows whether a group keeps up with this publisher, if there is one.
+    fileprivate func queue(of group: PlanGroup, publisher: UInt64) -> [UInt8]? {
+        guard group.memberCount > 0 else { return nil }
+        guard group.isOrdered else { return inboxID(of: group) }
+        let member = members[orderedMember(of: group, publisherHash: publisher)]
+        return member.isStored ? [UInt8](string(member.clientID)) : nil
+    }
+}

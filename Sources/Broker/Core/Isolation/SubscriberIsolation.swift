@@ -1,0 +1,88 @@
+import Base
+import Dist
+import Inbox
+import Policy
+
+/// A worker's state of the `isolate` policy. `Worker+Isolation` describes how its parts work
+/// together.
+struct SubscriberIsolation {
+    /// How the queue of a persistent session or group treats a message that does not fit.
+    enum Treatment: CaseIterable {
+        case standard
+        /// The queue drops the message, and never delays its publisher.
+        case isolated
+        /// The queue is essential, or may be. An MQTT 3.x publisher waits even while the subscriber
+        /// is offline.
+        case essential
+    }
+
+    var plans = DelayedPlans()
+    var budgets = DelayBudgets()
+    var delayers = RecentDelayers()
+    var essential = EssentialQueues()
+
+    /// Whether all stored queues of the tenant get the standard treatment.
+    @inline(__always)
+    func treatsAlike(_ tenant: TenantSlot, _ policy: SessionQueuePolicy, now: Instant) -> Bool {
+        !policy.hasEssentialSubscribers && !budgets.hasIsolated(in: tenant, now: now)
+    }
+
+    func treatment(
+        of clientID: some Collection<UInt8>, _ tenant: TenantSlot, _ policy: SessionQueuePolicy,
+        now: Instant
+    ) -> Treatment {
+        guard policy.isolates else { return .standard }
+        let isEssential = policy.isEssential(clientID, tenant, essential)
+        if isEssential != true, budgets.hasIsolated(in: tenant, now: now),
+            budgets.isolation(of: SubscriberKey(tenant, clientID: clientID), now: now) != nil
+        {
+            return .isolated
+        }
+        return isEssential == false ? .standard : .essential
+    }
+
+    func isIsolated(_ session: SessionHandle, _ policy: SessionQueuePolicy, now: Instant) -> Bool {
+        budgets.hasIsolated(in: session.pointee.tenant, now: now) && policy.isolates
+            && budgets.isolation(of: SubscriberKey(session), now: now) != nil
+            && !policy.isEssential(session)
+    }
+
+    /// Whether a clean session with one of these filters takes its messages as they come. Of a
+    /// filter with very many subscribers, each call inspects a different part.
+    mutating func anyKeepsUp(
+        _ tokens: [UInt64], _ filters: borrowing FilterTable,
+        _ sessions: borrowing LocalSessionTable, now: Instant
+    ) -> Bool {
+        let round = Int((now - .zero) / IsolationLimits.reviewInterval)
+        var left = IsolationLimits.subscribersPerProbe
+        for token in tokens {
+            let subscribers = filters.subscribers(FilterToken(token))
+            let count = min(subscribers.count, max(left, 1))
+            left -= count
+            for step in 0..<count {
+                let position = (round * count + step) % subscribers.count
+                let session = sessions[subscribers[position].session]
+                guard session.pointee.phase == .live, session.pointee.windows.queue.isEmpty,
+                    !session.pointee.isOutputFull
+                else { continue }
+                if !delayers.contains(SubscriberKey(session), now: now) { return true }
+            }
+        }
+        return false
+    }
+
+    /// Changed settings may name other essential subscribers or another budget.
+    mutating func settingsChanged(of tenant: TenantSlot) {
+        budgets.reset(tenant)
+        essential.reset(tenant)
+    }
+}
+
+/// A query about a stored queue, with what its response is for.
+enum IsolationQuery {
+    /// Shows whether the queue keeps up.
+    case probe(plan: UInt32, DelayedPlan.Place, isGroup: Bool)
+    /// Fetches the user of a persistent session. `missed` is a publish that the full queue has
+    /// refused. It fails if the user is essential.
+    case user(SubscriberKey, missed: TrackerRef?)
+}

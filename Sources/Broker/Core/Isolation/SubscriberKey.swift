@@ -1,0 +1,34 @@
+import Base
+import KV
+import MQTT
+import Policy
+
+/// Identifies a subscriber within its tenant, in the same way on every node.
+struct SubscriberKey: Hashable {
+    let tenant: TenantSlot
+    let hash: UInt64
+}
+
+extension SubscriberKey {
+    /// `clientID` may also be the ID of a shared group's inbox.
+    init(_ tenant: TenantSlot, clientID: UnsafeRawBufferPointer) {
+        self.init(tenant: tenant, hash: BucketHash.hash(clientID))
+    }
+
+    init(_ tenant: TenantSlot, clientID: some Sequence<UInt8>) {
+        self.init(tenant: tenant, hash: BucketHash.hash(Array(clientID)))
+    }
+
+    /// A client that sends no client ID gets a new one on each connection, so its user and address
+    /// identify it.
+    init(_ session: SessionHandle) {
+        let tenant = session.pointee.tenant
+        guard session.pointee.flags.contains(.hasAssignedID), !session.pointee.windows.isStored
+        else {
+            self.init(tenant, clientID: session.pointee.names.clientID)
+            return
+        }
+        let address = PeerName.text(session.pointee.peerAddress, 0)
+        self.init(tenant, clientID: [0] + Array(address.utf8) + [0] + session.pointee.principal)
+    }
+}

@@ -1,0 +1,163 @@
+import Base
+import Dist
+import Inbox
+import KV
+import Policy
+
+/// The `isolate` policy: a slow subscriber may delay its publishers, but it may keep messages from
+/// other subscribers only within its budget.
+///
+/// ```
+///   publisher's worker, while a publish is delayed          the receivers' workers and ranges
+///     every review: probe the receivers of its plans ───────> does one keep up?
+///     if one does: charge the stored queues that delay it,
+///                  and send `charge` ───────────────────────> charge the clean sessions that do
+///   the worker that charges ── balance ──> every worker of the cluster
+/// ```
+/// An isolated clean session is disconnected when its queue is nearly full. An isolated stored
+/// queue gets its messages on terms that never delay a publisher. Nothing here runs while all
+/// subscribers keep up.
+extension Worker {
+    func reviewDelays() {
+        for entry in isolation.plans.review(&timers, now: now) {
+            if entry.isHarmful(at: now) { chargeDelayers(of: entry) }
+            for probe in entry.nextProbes(own: address, now: now) { send(probe, for: entry) }
+        }
+    }
+
+    private func send(_ probe: DelayedPlan.Probe, for entry: DelayedPlan) {
+        switch probe {
+        case .sessions(let worker, let tokens):
+            guard !cluster.isLost(worker.node) else { return }
+            IsolationMessage.probe(plan: entry.id, tokens: tokens)
+                .send(from: address, to: worker, sendBuffer)
+        case .queue(let clientID, let place):
+            let key = SubscriberKey(entry.tenant, clientID: clientID)
+            guard !isolation.delayers.contains(key, now: now) else { return }
+            let name = SessionName(tenant: tenants.name(of: entry.tenant), clientID: clientID)
+            let isGroup = clientID.first == 0
+            let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
+            _ = sendQuery(
+                .inbox, InboxKeys.routingKey(name),
+                .isolation(.probe(plan: entry.id, place, isGroup: isGroup)), query.encoded)
+        }
+    }
+
+    // MARK: Charging
+
+    private func chargeDelayers(of entry: DelayedPlan) {
+        let names = tenants[entry.tenant].pointee.settings.essentialSubscribers
+        for (worker, tokens) in entry.suspects(own: address, names)
+        where !cluster.isLost(worker.node) {
+            IsolationMessage.charge(tokens: tokens).send(from: address, to: worker, sendBuffer)
+        }
+        entry.keepQueues { storedBackpressure[$0] != nil }
+        for queue in entry.queues.compactMap({ storedBackpressure[$0] })
+        where isEssential(queue.name, queue.tenant) == false {
+            let key = SubscriberKey(queue.tenant, clientID: queue.name.clientID)
+            if charge(key, clientID: queue.name.clientID) { queue.stopDelaying() }
+        }
+    }
+
+    private func chargeSessions(with tokens: [UInt64]) {
+        let sharing = cleanBackpressure.delayingSessions(with: tokens, filters, sessions)
+        for ref in sharing {
+            guard let session = find(ref) else { continue }
+            let policy = tenants.queuePolicy(session.pointee.tenant)
+            guard policy.isolates, !policy.isEssential(session) else { continue }
+            if charge(SubscriberKey(session), clientID: session.pointee.clientID) {
+                cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
+            }
+        }
+    }
+
+    /// Charges a subscriber for one review interval. Returns whether it is isolated.
+    private func charge(_ key: SubscriberKey, clientID: [UInt8]) -> Bool {
+        let tenant = tenants[key.tenant]
+        let budget = Duration.seconds(tenant.pointee.settings.slowConsumerBudgetSeconds)
+        guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
+            return isolation.budgets.isolation(of: key, now: now) != nil
+        }
+        let message = IsolationMessage.balance(tenant.pointee.name, subscriber: key.hash, balance)
+        for node in [address.node] + host.nodeRegistry.alive.filter({ $0 != address.node }) {
+            message.send(
+                from: address, to: WorkerAddress(node: node, worker: WorkerIndex(0)), sendBuffer)
+        }
+        guard balance.isIsolated else { return false }
+        let seconds = Int(balance.remaining.components.seconds)
+        events.report(.subscriberIsolated, key.tenant, client: key.hash) {
+            record(key.tenant, clientID) { .session(.subscriberIsolated(seconds: seconds)) }
+        }
+        return true
+    }
+
+    // MARK: Essential subscribers
+
+    /// Returns nil while the user of the session is being queried. If `missed` is set, that publish
+    /// then waits for the response.
+    func isEssential(
+        _ name: SessionName, _ tenant: TenantSlot, missed: TrackerRef? = nil
+    ) -> Bool? {
+        let known = tenants.queuePolicy(tenant).isEssential(
+            name.clientID, tenant, isolation.essential)
+        let key = SubscriberKey(tenant, clientID: name.clientID)
+        if let known, isolation.essential.isOutdated(key, now: now) {
+            isolation.essential.record(key, isEssential: known, now: now)
+        } else if known != nil {
+            return known
+        }
+        let waiting = known == nil ? missed : nil
+        let isSent = sendQuery(
+            .inbox, InboxKeys.routingKey(name), .isolation(.user(key, missed: waiting)),
+            InboxQuery.show(name).encoded)
+        if isSent, let waiting { trackers.addLegs(1, to: waiting) }
+        // If the user cannot be found out, the subscriber must not lose the message silently.
+        return isSent ? known : known ?? true
+    }
+
+    // MARK: Responses
+
+    /// `result` is nil if the query has failed.
+    func handleIsolationResponse(_ query: IsolationQuery, _ result: [UInt8]?) {
+        switch query {
+        case .probe(let id, let place, let isGroup):
+            guard let entry = isolation.plans[id], let result,
+                tenants.queuePolicy(entry.tenant).keepsUp(response: result, isGroup: isGroup)
+            else { return }
+            entry.recordWitness(at: place, now: now)
+        case .user(let key, let missed):
+            let user = result.flatMap { SessionSummary.decode($0) }?.principal
+            let isEssential = user.map { tenants.queuePolicy(key.tenant).isEssential(user: $0) }
+            if result != nil {
+                isolation.essential.record(key, isEssential: isEssential == true, now: now)
+            }
+            guard let missed else { return }
+            if isEssential ?? (result == nil) { trackers.recordEssentialMiss(of: missed) }
+            fanOutLegDone(missed)
+        }
+    }
+
+    func receiveIsolation(_ body: RawSpan, from sender: WorkerAddress) {
+        guard let message = try? IsolationMessage(body) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        switch message {
+        case .probe(let plan, let tokens):
+            guard isolation.anyKeepsUp(tokens, filters, sessions, now: now) else { return }
+            IsolationMessage.keepsUp(plan: plan).send(from: address, to: sender, sendBuffer)
+        case .keepsUp(let plan): isolation.plans[plan]?.recordWitness(at: nil, now: now)
+        case .charge(let tokens): chargeSessions(with: tokens)
+        case .balance(let name, let subscriber, let balance):
+            if let tenant = tenants.register(name) {
+                let key = SubscriberKey(tenant: tenant, hash: subscriber)
+                isolation.budgets.merge(balance, of: key, now: now)
+            }
+            guard address.worker == WorkerIndex(0) else { return }
+            for number in 1..<max(host.workers, 1) {
+                let worker = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(number)))
+                message.send(from: address, to: worker, sendBuffer)
+            }
+        }
+    }
+}
