@@ -74,7 +74,7 @@ struct DataDirectoryTests {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
         _ = try Self.open(path)
-        try directory.write("apus data 3\n", to: "data/format")
+        try directory.write("apus data \(DataDirectory.formatVersion + 1)\n", to: "data/format")
         #expect(Self.refusal(path)?.kind == .newerFormat)
         try directory.write("apus data 1\n", to: "data/format")
         let identity = try String(contentsOfFile: path + "/identity", encoding: .utf8)

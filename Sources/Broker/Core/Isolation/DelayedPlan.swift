@@ -156,8 +156,8 @@ final class DelayedPlan {
 }
 
 extension RoutePlan {
-    /// The filters through which clean sessions get this publisher's messages, by worker. A `$share`
-    /// group is judged by its queue instead.
+    /// The filters through which clean sessions get this publisher's messages, by worker. A
+    /// `$share` group is judged by its queue instead.
     fileprivate func cleanReceivers(
         own: WorkerAddress, publisher: UInt64, groups isWanted: (PlanGroup) -> Bool = { _ in true }
     ) -> [(address: WorkerAddress, tokens: [UInt64])] {
