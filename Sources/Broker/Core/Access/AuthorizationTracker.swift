@@ -21,6 +21,7 @@ struct AuthorizationTracker {
     /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
     private var refreshed: Set<Int32> = []
     var expiries = LoginExpiryTimers()
+    var requests = AccessRequestTable()
 
     init(rulesEpoch: UInt64) { self.rulesEpoch = rulesEpoch }
 

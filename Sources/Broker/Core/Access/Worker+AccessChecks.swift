@@ -182,9 +182,13 @@ extension Worker {
         _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose, _ session: SessionHandle
     ) -> PendingAuthorization {
         let authorization = PendingAuthorization(session.ref, purpose, actions)
-        let identity = identity(session)
+        var identity = identity(session)
+        if purpose != .standing { identity.cancellation = authorizations.requests.next }
         authorizations.begin(authorization, &timers, now: now) { action, token in
             port.authorize(action, of: identity, token: token)
+        }
+        if purpose != .standing, authorization.waiting > 0 {
+            authorizations.requests.wait(session.index)
         }
         return authorization
     }
@@ -204,6 +208,7 @@ extension Worker {
 
     private func authorizationFinished(_ authorization: PendingAuthorization) {
         withSession(authorization.session) { session in
+            if authorization.purpose != .standing { authorizations.requests.end(session.index) }
             switch authorization.purpose {
             case .connect: connectAuthorizationCompleted(authorization, session)
             case .standing: reauthorizationCompleted(authorization, session)

@@ -27,6 +27,8 @@ public struct AuthenticationRequest: Sendable {
     /// The reason why the client is not treated as local although its socket is: it connects
     /// through a proxy or from a web page.
     package var notLocalReason: String?
+    /// Cancelled when the connection closes. Slow work should check it before it starts.
+    package var cancellation: Cancellation?
 
     public init() {}
 

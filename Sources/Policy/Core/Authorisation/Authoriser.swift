@@ -18,6 +18,8 @@ public struct ClientIdentity: Equatable, Sendable {
     public var attributes: [String: String]
     /// Nil if no built-in authenticator identified the client. Not compared by `==`.
     package var login: Login?
+    /// In a call of `judge`: cancelled when the verdict is no longer awaited. Not compared by `==`.
+    package var cancellation: Cancellation?
 
     public init(_ principal: Principal, clientID: String, peerAddress: String) {
         self.init(principal, clientID: clientID, address: IPAddress(peerAddress: peerAddress))
