@@ -50,6 +50,26 @@ struct ConnectAuthenticationTests {
         node.checkThatDescriptorsReturn()
     }
 
+    @Test("a login is cancelled when its client closes, unless packets wait behind its CONNECT")
+    func cancellation() throws {
+        let authenticator = HoldingAuthenticator()
+        let node = try ServingNode { $0.authenticator = authenticator }
+        let (subscriber, _) = node.open(.v5, "subscriber")
+        subscriber.send(ClientPackets.subscribe("a"))
+        #expect(subscriber.next()?.first == 0x90)
+        for (count, rest) in [(1, ClientPackets.publish("a")), (2, [])] {
+            let client = WireClient(port: node.port)
+            client.send(ClientPackets.connect(.v5, "c\(count)", change: named("held")) + rest)
+            #expect(Patience.waits { authenticator.logins.withLock { $0.count } == count })
+            client.endSending()
+        }
+        let logins = authenticator.logins.withLock { $0 }
+        #expect(Patience.waits { logins[1].cancellation?.isCancelled == true })
+        #expect(logins[0].cancellation?.isCancelled == false)
+        logins[0].complete(.accepted(Principal(tenant: .standard, user: "held")))
+        #expect(subscriber.next()?.first == 0x30)
+    }
+
     @Test("[refusal C14] CONNECT is rejected if the authenticator does not respond in time")
     func silentAuthenticator() throws {
         let node = try ServingNode {
@@ -127,5 +147,20 @@ struct ConnectAuthenticationTests {
         #expect(open(.v5, "alice") == .connack(0))
         #expect(open(.v5, "mallory") == .connack(0x85))
         #expect(open(.v311, "mallory") == .connack(0x02))
+    }
+}
+
+/// Leaves the logins of the user `held` to the test, and accepts all others.
+private struct HoldingAuthenticator: Authenticator {
+    let logins = Guarded<[(cancellation: Cancellation?, complete: AuthenticationCompletion)]>([])
+
+    func authenticate(
+        _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
+    ) -> AuthenticationResult? {
+        guard request.username == "held" else {
+            return .accepted(TenantRule().principal(request.username ?? "", request))
+        }
+        logins.withLock { $0.append((request.cancellation, completion)) }
+        return nil
     }
 }

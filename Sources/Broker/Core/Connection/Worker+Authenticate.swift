@@ -6,16 +6,24 @@ import Policy
 extension Worker {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         pauseInput(session, for: .controlPacket)
-        let request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
+        var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
+        request.cancellation = authorizations.requests.next
         let token = session.token
         if let result = port.authenticate(request, token: token) {
-            authenticated(result, session)
+            return authenticated(result, session)
         }
+        authorizations.requests.wait(session.index)
+        // Only a socket that is read reports that the client has given up. Its packets still wait.
+        port.resumeInput(session.pointee.connection)
     }
 
     /// Handles an asynchronous response from an authenticator.
     package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
         withSession(SessionRef(token: token)) { session in
+            if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
+                authorizations.requests.end(session.index)
+                port.pauseInput(session.pointee.connection)
+            }
             authenticated(result, session)
         }
     }

@@ -162,6 +162,7 @@ extension Worker {
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
         authorizations.expiries.cancel(session.index, &timers)
+        authorizations.requests.end(session.index)
         output.stopWatching(session)
         if !largePackets.isEmpty { largePackets.remove(session.ref) }
         cleanBackpressure.endDelays(session, &timers)

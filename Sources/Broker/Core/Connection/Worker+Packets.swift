@@ -43,7 +43,13 @@ extension Worker {
         var offset = 0
         var last = 0
         while offset < bytes.count {
-            if session.pointee.pause.isPaused || session.pointee.phase == .closing { break }
+            if session.pointee.pause.isPaused || session.pointee.phase == .closing {
+                // A connection that waits for its login is read only until more input arrives.
+                if session.pointee.phase == .authenticating {
+                    port.pauseInput(session.pointee.connection)
+                }
+                break
+            }
             let limit = packetSizeLimit(session)
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: limit) {
             case .frame(let header):
