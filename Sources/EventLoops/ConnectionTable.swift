@@ -79,6 +79,9 @@ struct ConnectionFlags: OptionSet, Sendable {
     static let dirty = ConnectionFlags(rawValue: 1 << 8)
     /// On the list of connections whose input must be read or delivered without a new event.
     static let ready = ConnectionFlags(rawValue: 1 << 9)
+    /// On the list of connections that wait for their turn to be read again. With io_uring, no
+    /// receive is armed meanwhile.
+    static let busy = ConnectionFlags(rawValue: 1 << 23)
     /// The handler has paused reading.
     static let paused = ConnectionFlags(rawValue: 1 << 10)
     /// Buffered input must be delivered again although no new input arrived (after a pause).

@@ -13,6 +13,10 @@ import CLinux
 /// A peer that sends large packets (see `expectPacket`) is read as with epoll on both pollers, one
 /// packet per `recv`, so that its packets are not copied. With io_uring, a poll request then takes
 /// the place of the multishot receive.
+///
+/// A connection that has more input than one read takes is busy. Busy connections are read with
+/// `recv` on both pollers, in rotation (see `ReadSchedule`). They thus leave io_uring's buffers,
+/// and most of each turn, to the other connections.
 extension EventLoop {
     /// Smaller packets are cheaper to copy than to read one by one.
     private static var largePacketMin: Int { 32 * 1024 }
@@ -65,6 +69,14 @@ extension EventLoop {
         if awaitsInput(record, connection) { return }
         record.pointee.flags.insert(.needsRedelivery)
         enlistReady(record, connection)
+    }
+
+    /// Whether the peer has sent bytes that the handler has not been given yet, or must be given
+    /// again after a pause. Costs a system call.
+    package func hasUnreadInput(_ connection: ConnectionID) -> Bool {
+        guard let record = findOpen(connection) else { return false }
+        return record.pointee.flags.contains(.needsRedelivery) && record.pointee.pendingCount > 0
+            || System.hasInput(record.pointee.descriptor)
     }
 
     /// Whether there is no input in the buffer or the socket, and the kernel will report new input.
@@ -143,23 +155,92 @@ extension EventLoop {
     }
 
     private func continueReading(_ index: Int32) {
+        if table[index].pointee.flags.contains(.busy) { return }
         switch poller {
         case .epoll:
-            if table[index].pointee.flags.contains(.readable) { readSocket(index) }
+            guard table[index].pointee.flags.contains(.readable) else { return }
+            mustWaitForTurn(table[index]) ? enlistBusy(index) : readSocket(index)
         case .uring:
             table[index].pointee.flags.remove(.readable)
             if !table[index].pointee.flags.contains(.receiveArmed) { armReceive(index) }
         }
     }
 
+    // MARK: Busy connections
+
+    /// Whether the connection is exempt from the rotation; see `ListenerOptions.isAlwaysOpen`.
+    private func isReadEveryTurn(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        record.pointee.flags.contains(.outgoing)
+            || listeners[Int(record.pointee.listener)].isAlwaysOpen
+    }
+
+    /// Whether a connection that may have more input must queue behind the busy ones.
+    private func mustWaitForTurn(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        state.pointee.reads.isBudgetSpent(bytesIn: state.pointee.counters.bytesIn)
+            && !isReadEveryTurn(record)
+    }
+
+    private func enlistBusy(_ index: Int32) {
+        let record = table[index]
+        if isReadEveryTurn(record) { return enlistReady(record, table.id(of: index)) }
+        if record.pointee.flags.contains(.busy) { return }
+        record.pointee.flags.insert(.busy)
+        busy.append(table.id(of: index))
+    }
+
+    /// Reads the busy connections that have waited longest, each at most once. They have a budget
+    /// of their own, so that a steady stream of events cannot starve them.
+    func readBusy() {
+        let end = state.pointee.counters.bytesIn &+ UInt64(options.busyBytesPerTurn)
+        let count = busy.count
+        var served = 0
+        while served < count, state.pointee.counters.bytesIn < end {
+            let id = busy[served]
+            served += 1
+            guard let record = table.find(id) else { continue }
+            record.pointee.flags.remove(.busy)
+            // `handleReady` continues a connection after its pause.
+            if record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]) {
+                readSocket(id.index)
+            }
+        }
+        busy.removeFirst(served)
+    }
+
     // MARK: Reading with recv
 
-    /// Performs one receive, or one for each large packet until `readSize` bytes have been read.
+    /// Reads from a socket that has no receive armed. If it may hold more, reading continues when
+    /// its turn comes.
+    private func readSocket(_ index: Int32) {
+        let record = table[index]
+        record.pointee.flags.remove(.readable)
+        switch readDirectly(index) {
+        case .ended(let result) where Int32(-result) != System.again:
+            if result < 0 { recordSocketFailure(index, Int32(-result)) }
+            record.pointee.flags.insert(.peerEnded)
+            closeAfterPeerEOF(index)
+        case .emptied where record.pointee.flags.contains(.hungUp):
+            record.pointee.flags.insert(.readable)
+            enlistReady(record, table.id(of: index))
+        case .ended, .emptied:
+            guard case .uring = poller, record.pointee.flags.contains(.live),
+                record.pointee.flags.isDisjoint(with: [.closing, .paused, .receiveArmed])
+            else { return }
+            armReceive(index)
+        case .mayHaveMore:
+            record.pointee.flags.insert(.readable)
+            enlistBusy(index)
+        }
+    }
+
+    /// Performs one receive, or one for each large packet until the connection has had its share.
     private func readDirectly(_ index: Int32) -> DirectRead {
         let record = table[index]
-        var budget = options.readSize
+        var budget = state.pointee.reads.share(
+            of: options.busyBytesPerTurn, atMost: options.readSize)
+        if budget < options.readSize, isReadEveryTurn(record) { budget = options.readSize }
         while true {
-            let room = roomForRead(record)
+            let room = roomForRead(record, share: budget)
             let count = System.receive(
                 record.pointee.descriptor, room.baseAddress.unsafelyUnwrapped, room.count)
             guard count > 0 else { return .ended(result: count) }
@@ -173,13 +254,13 @@ extension EventLoop {
     }
 
     /// Returns where the next read goes: into the read buffer, leaving space for a small tail, or
-    /// directly behind a large tail.
+    /// directly behind a large tail. Only the rest of a large packet may exceed `share`.
     private func roomForRead(
-        _ record: UnsafeMutablePointer<ConnectionRecord>
+        _ record: UnsafeMutablePointer<ConnectionRecord>, share: Int
     ) -> UnsafeMutableRawBufferPointer {
         let kept = Int(record.pointee.pendingCount)
         let missing = record.pointee.largePacketSize - kept
-        let wanted = missing > 0 ? missing + Self.lookahead : Int.max
+        let wanted = missing > 0 ? missing + Self.lookahead : share
         if kept <= Self.smallTailMax {
             return UnsafeMutableRawBufferPointer(
                 start: readBuffer + kept, count: min(wanted, options.readSize - kept))
@@ -227,32 +308,12 @@ extension EventLoop {
         if ended { record.pointee.flags.insert(.hungUp) }
         if record.pointee.flags.contains(.lingering) { return discardInput(id.index) }
         // Deliver buffered input before reading more. Otherwise the buffer would grow with every
-        // edge.
-        if !record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]) {
+        // edge. A busy connection keeps its place in the rotation.
+        if !record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery, .busy]) {
             record.pointee.flags.insert(.readable)
             return
         }
         readSocket(id.index)
-    }
-
-    /// Reads from the socket. If it may hold more, reading continues in a later turn.
-    private func readSocket(_ index: Int32) {
-        let record = table[index]
-        record.pointee.flags.remove(.readable)
-        switch readDirectly(index) {
-        case .ended(let result): return readEnded(index, result)
-        case .emptied: guard record.pointee.flags.contains(.hungUp) else { return }
-        case .mayHaveMore: break
-        }
-        record.pointee.flags.insert(.readable)
-        enlistReady(record, table.id(of: index))
-    }
-
-    private func readEnded(_ index: Int32, _ result: Int) {
-        if Int32(-result) == System.again { return }
-        if result < 0 { recordSocketFailure(index, Int32(-result)) }
-        table[index].pointee.flags.insert(.peerEnded)
-        closeAfterPeerEOF(index)
     }
 
     // MARK: io_uring
@@ -329,21 +390,29 @@ extension EventLoop {
                 handlePeerEOF(id.index)
             }
         }
-        receiveDisarmed(id.index, record)
+        receiveDisarmed(id.index, record, lacksBuffer: -result == System.noBuffers)
     }
 
-    /// Handles the termination of the multishot receive. Re-arms it unless the connection is paused
-    /// or closing.
+    /// Handles the termination of the multishot receive. Continues reading unless the connection is
+    /// paused or closing.
+    ///
+    /// A receive that found no buffer is replaced by a direct read. If it were armed again, it
+    /// would queue behind the same connections that took the buffers, and could fail forever.
     private func receiveDisarmed(
-        _ index: Int32, _ record: UnsafeMutablePointer<ConnectionRecord>
+        _ index: Int32, _ record: UnsafeMutablePointer<ConnectionRecord>, lacksBuffer: Bool = false
     ) {
         record.pointee.flags.subtract([.receiveArmed, .receiveCancelled])
         operationEnded(index)
         guard record.pointee.flags.contains(.live),
             record.pointee.flags.isDisjoint(with: [.tearing, .peerEnded])
         else { return }
-        let lingers = record.pointee.flags.contains(.lingering)
-        if lingers || record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
+        if record.pointee.flags.contains(.lingering) { return armReceive(index) }
+        guard record.pointee.flags.isDisjoint(with: [.closing, .paused]) else { return }
+        if lacksBuffer, !record.pointee.flags.contains(.needsRedelivery) {
+            readSocket(index)
+        } else if mustWaitForTurn(record) {
+            enlistBusy(index)
+        } else {
             armReceive(index)
         }
     }

@@ -6,8 +6,8 @@ import CLinux
 ///
 /// ```
 ///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
-///          -> timers -> TLS handshakes -> closed connections -> turnEnding -> push mail
-///          -> flush dirty sockets
+///          -> busy sockets -> timers -> TLS handshakes -> closed connections -> turnEnding
+///          -> push mail -> flush dirty sockets
 /// ```
 /// The loop is confined to the thread that created it, and calls its handler only on that thread.
 /// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
@@ -163,8 +163,11 @@ package final class EventLoop {
         // After a sleep the CPU caches are cold, so even a call that finds no work is costly.
         if !drained.isEmpty { reportDrained() }
         if !datagramSockets.isEmpty { readRemainingDatagrams() }
+        state.pointee.reads.beginTurn(
+            bytesIn: state.pointee.counters.bytesIn, budget: options.busyBytesPerTurn)
         handleEvents()
         if !ready.isEmpty { handleReady() }
+        if !busy.isEmpty { readBusy() }
         fireTimers()
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
@@ -178,7 +181,8 @@ package final class EventLoop {
 
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
-        wantsTurn || isStopping || !ready.isEmpty || !dirty.isEmpty || !drained.isEmpty
+        wantsTurn || isStopping || !state.pointee.reads.isEmpty || !dirty.isEmpty
+            || !drained.isEmpty
             || !closing.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
     }
 

@@ -38,6 +38,9 @@ package struct LoopOptions: Sendable {
     /// The size of the loop's read buffer. Once this many bytes have been read from a connection,
     /// the rest waits for the next turn.
     package var readSize = 256 * 1024
+    /// The bytes read per turn from all connections together that have more input than one read
+    /// takes. They are served in rotation.
+    package var busyBytesPerTurn = 1024 * 1024
     /// The maximum number of bytes written to one connection per turn.
     package var writeMax = 1024 * 1024
     /// The default limit on a connection's unconsumed input, until the handler sets its own.
@@ -138,7 +141,8 @@ package struct ListenerOptions: Sendable {
     /// Whether an IPv6 listener refuses IPv4 peers.
     package var isIPv6Only = false
     /// Whether the listener also accepts before `LoopGroup.open` (if `LoopOptions.opensLater` is
-    /// set) and while the loops drain.
+    /// set) and while the loops drain. Its connections carry the traffic of many clients, so they
+    /// are read in every turn, regardless of `LoopOptions.busyBytesPerTurn`.
     package var isAlwaysOpen = false
     /// The combined timeout for the PROXY header and the TLS handshake on this listener, or nil to
     /// use `LoopOptions.handshakeTime`.

@@ -20,11 +20,10 @@ struct LoopState: ~Copyable {
     var pendingTLSConnects = Slab<PendingTLSConnect>()
     var timers: TimerWheel
     var mailbox: Mailbox
-    /// Connections with output to flush, connections to read without an event, and connections
-    /// whose output has drained.
+    /// Connections with output to flush, and connections whose output has drained.
     var dirty = ConnectionList()
-    var ready = ConnectionList()
     var drained = ConnectionList()
+    var reads = ReadSchedule()
     /// Connections that were paused in this turn. Only with io_uring.
     var pausing = ConnectionList()
     /// The index of the connection whose input the handler is processing, or -1.
@@ -155,8 +154,13 @@ extension EventLoop {
     }
 
     var ready: ConnectionList {
-        _read { yield state.pointee.ready }
-        _modify { yield &state.pointee.ready }
+        _read { yield state.pointee.reads.ready }
+        _modify { yield &state.pointee.reads.ready }
+    }
+
+    var busy: ConnectionList {
+        _read { yield state.pointee.reads.busy }
+        _modify { yield &state.pointee.reads.busy }
     }
 
     var drained: ConnectionList {

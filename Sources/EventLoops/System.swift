@@ -26,6 +26,12 @@ enum System {
         error == EPIPE || error == ECONNRESET || error == ETIMEDOUT
     }
 
+    /// Whether `receive` would return bytes now. Leaves them in the socket.
+    static func hasInput(_ descriptor: Int32) -> Bool {
+        var byte: UInt8 = 0
+        return recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0
+    }
+
     /// Returns the number of bytes received, zero at EOF, or a negated errno.
     static func receive(
         _ descriptor: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int

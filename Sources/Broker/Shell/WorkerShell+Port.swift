@@ -72,6 +72,8 @@ extension WorkerShell {
 
     func resumeInput(_ connection: ConnectionKey) { loop.resumeReading(id(connection)) }
 
+    func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
+
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {
         // A WebSocket's input also holds the frame headers between the pieces of a packet, at most
         // a quarter of its size.

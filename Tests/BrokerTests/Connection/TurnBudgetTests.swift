@@ -108,6 +108,22 @@ struct TurnBudgetTests {
         #expect((2...25).contains(reads), "\(reads)")
     }
 
+    @Test("a keep alive does not expire while the client's input waits to be read")
+    func unreadInput() throws {
+        let rig = try SettingRig(workers: 1)
+        let waiting = rig.connect("waiting") { $0.keepAlive = 60 }
+        let silent = rig.connect("silent") { $0.keepAlive = 60 }
+        let link = try #require(waiting.link)
+        let connection = try #require(rig.rig.rigWorkers[0].port[link.key])
+        connection.isReadDelayed = true
+        waiting.publish("a", "late", qos: .atLeastOnce)
+        #expect(rig.settle { rig.end(of: silent) != nil })
+        rig.pass()
+        #expect(rig.end(of: waiting) == nil)
+        connection.isReadDelayed = false
+        #expect(rig.settle { waiting.acknowledged["late"] != nil })
+    }
+
     /// A throttler that denies one resource while `isRefusing` is set.
     private final class SingleResourceThrottler: Throttler {
         let resource: ResourceType

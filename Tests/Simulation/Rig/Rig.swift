@@ -710,7 +710,9 @@ package final class Rig {
 
     /// Passes input to the worker, often only in part, so that packets arrive fragmented.
     private func hand(_ connection: RigPort.Connection, to rigWorker: RigWorker) {
-        guard !connection.isPaused, !connection.input.isEmpty else { return }
+        guard !connection.isPaused, !connection.isReadDelayed, !connection.input.isEmpty else {
+            return
+        }
         isMoving = true
         let isCut = random.chance(percent: 20)
         let count = isCut ? 1 + random.below(connection.input.count) : connection.input.count

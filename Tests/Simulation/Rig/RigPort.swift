@@ -19,6 +19,8 @@ package final class RigPort: WorkerPort {
         package var output: [UInt8] = []
         package var inputLimit = Int.max
         package var isPaused = false
+        /// The input waits, as it does on a loop that is busy with other connections.
+        package var isReadDelayed = false
         /// The worker has closed the connection. The rig confirms the close in the next turn.
         package var isClosing = false
         /// The client has disconnected. The worker is notified in the next turn.
@@ -182,6 +184,10 @@ package final class RigPort: WorkerPort {
 
     package func resumeInput(_ connection: ConnectionKey) {
         self[connection]?.isPaused = false
+    }
+
+    package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {
+        self[connection].map { $0.isReadDelayed && !$0.input.isEmpty } ?? false
     }
 
     package func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {

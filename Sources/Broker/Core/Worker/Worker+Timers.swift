@@ -118,6 +118,11 @@ extension Worker {
             session.pointee.timer = timers.schedule(
                 at: timeoutsDeferredUntil, token: session.token,
                 kind: TimerKind.keepAlive.rawValue)
+        } else if !isOutputBacklogged, port.hasUnreadInput(session.pointee.connection) {
+            // The client is not silent: the loop has not read it yet.
+            session.pointee.timer = timers.schedule(
+                at: now + WorkerLimits.stallGracePeriod, token: session.token,
+                kind: TimerKind.keepAlive.rawValue)
         } else {
             let seconds = Int(session.pointee.keepAlive)
             let event = Event.disconnect(.idle(keepAlive: seconds))

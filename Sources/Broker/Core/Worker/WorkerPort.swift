@@ -39,6 +39,9 @@ package protocol WorkerPort: AnyObject {
     /// resume.
     func pauseInput(_ connection: ConnectionKey)
     func resumeInput(_ connection: ConnectionKey)
+    /// Whether the client has sent bytes that wait for their turn to be read. May cost a system
+    /// call.
+    func hasUnreadInput(_ connection: ConnectionKey) -> Bool
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that the destination worker has not consumed yet.
