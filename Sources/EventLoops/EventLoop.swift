@@ -334,14 +334,22 @@ package final class EventLoop {
     /// backpressure: they should reject work instead of sending `worker` more requests.
     package func mailBacklog(to worker: WorkerIndex) -> Int { mailbox.backlog(to: worker) }
 
+    /// The number of bytes for `worker` that it has not handled yet, in the ring or held back.
+    package func mailInTransit(to worker: WorkerIndex) -> Int { mailbox.inTransit(to: worker) }
+
     private func drainMail() {
         for sender in 0..<mailbox.workers {
-            // Take at most one full ring's worth, so that a busy sender cannot starve the loop.
+            // Limit blocks and bytes, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
-            while budget > 0, let block = mailbox.pop(from: sender) {
+            var bytes = 0
+            while budget > 0, bytes < options.mailBytesPerTurn,
+                let block = mailbox.pop(from: sender)
+            {
                 budget -= 1
+                bytes &+= block.count
                 counters.mailBlocksIn += 1
                 handler?.mail(block.bytes, from: WorkerIndex(UInt16(sender)))
+                mailbox.recordHandled(block.count, from: sender)
                 pool.give(block.base, capacity: block.capacity)
             }
         }
@@ -351,7 +359,7 @@ package final class EventLoop {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
         var woken: UInt64 = 0
-        mailbox.push(&counters) { target in
+        mailbox.push(ringBytesMax: options.mailRingBytes, &counters) { target in
             if target != own, handles[target].wake() { woken += 1 }
         }
         counters.wakesSent += woken

@@ -58,6 +58,10 @@ package struct LoopOptions: Sendable {
     /// The number of mail blocks that one ring holds. While the ring is full, mail accumulates at
     /// the sender.
     package var mailRingCapacity = 64
+    /// A ring that holds this many bytes is full too.
+    package var mailRingBytes = 16 * 1024 * 1024
+    /// A loop takes no further block from a sender in a turn once it has taken this many bytes.
+    package var mailBytesPerTurn = 1024 * 1024
     /// The maximum number of timers fired per turn. The rest fire in the next turn.
     package var timersPerTurn = 4096
     /// Datagram limits: the number of sockets per loop, the largest datagram accepted, the number

@@ -1,4 +1,5 @@
 import Base
+import CLinux
 
 /// The mail rings between the loops of a group. There is one ring per ordered pair of loops,
 /// including each loop paired with itself.
@@ -12,6 +13,10 @@ package final class MailFabric: Sendable {
     package let workers: Int
     package let handles: [LoopHandle]
     private let rings: [SPSCRing]
+    /// For each ring, the bytes that its consumer has handled so far. Only the consumer writes its
+    /// counter, and each counter has two cache lines to itself.
+    private nonisolated(unsafe) let handled: UnsafeMutablePointer<UInt64>
+    private static var counterStride: Int { 16 }
 
     package init(workers: Int, ringCapacity: Int) throws(LoopError) {
         self.workers = workers
@@ -21,6 +26,9 @@ package final class MailFabric: Sendable {
         }
         self.handles = handles
         rings = (0..<workers * workers).map { _ in SPSCRing.allocate(capacity: ringCapacity) }
+        let words = workers * workers * Self.counterStride
+        handled = .allocate(capacity: words)
+        handled.initialize(repeating: 0, count: words)
     }
 
     deinit {
@@ -28,9 +36,14 @@ package final class MailFabric: Sendable {
             while let word = ring.pop() { MailBlock(address: word).base.deallocate() }
             ring.free()
         }
+        handled.deallocate()
     }
 
     func ring(from: Int, to: Int) -> SPSCRing { rings[from * workers + to] }
+
+    func handledBytes(from: Int, to: Int) -> UnsafeMutablePointer<UInt64> {
+        handled + (from * workers + to) * Self.counterStride
+    }
 }
 
 /// A block of mail: a header and the bytes that one loop wrote for another in one turn.
@@ -75,10 +88,31 @@ struct Mailbox: ~Copyable {
         /// The number of bytes held back since an earlier turn because the ring was full.
         var backlog: Int
         var ring: SPSCRing
+        /// The bytes pushed so far, and the target's count of those that it has handled.
+        var pushed: UInt64 = 0
+        var handled: UnsafeMutablePointer<UInt64>
+        /// The last value read from `handled`. Reading it again takes the target's cache line.
+        var handledSeen: UInt64 = 0
+
+        /// The bytes in the ring, including a block that the target is handling.
+        mutating func ringBytes() -> Int {
+            handledSeen = apus_atomic_load_acquire_u64(handled)
+            return Int(truncatingIfNeeded: pushed &- handledSeen)
+        }
+
+        mutating func hasRoom(bytesMax: Int) -> Bool {
+            Int(truncatingIfNeeded: pushed &- handledSeen) < bytesMax || ringBytes() < bytesMax
+        }
+    }
+
+    /// The ring from one sender, and the count of its bytes that this loop has handled.
+    private struct Inbound {
+        var ring: SPSCRing
+        var handled: UnsafeMutablePointer<UInt64>
     }
 
     private let drafts: UnsafeMutablePointer<Draft>
-    private let inbound: UnsafeMutablePointer<SPSCRing>
+    private let inbound: UnsafeMutablePointer<Inbound>
     let workers: Int
     /// The total number of bytes in all drafts. If it is nonzero, there is mail to push.
     private(set) var draftCount = 0
@@ -94,8 +128,12 @@ struct Mailbox: ~Copyable {
             (drafts + other).initialize(
                 to: Draft(
                     block: nil, count: 0, capacity: 0, backlog: 0,
-                    ring: fabric.ring(from: own, to: other)))
-            (inbound + other).initialize(to: fabric.ring(from: other, to: own))
+                    ring: fabric.ring(from: own, to: other),
+                    handled: fabric.handledBytes(from: own, to: other)))
+            (inbound + other).initialize(
+                to: Inbound(
+                    ring: fabric.ring(from: other, to: own),
+                    handled: fabric.handledBytes(from: other, to: own)))
         }
     }
 
@@ -108,6 +146,14 @@ struct Mailbox: ~Copyable {
     /// Returns zero for a loop that does not exist.
     func backlog(to worker: WorkerIndex) -> Int {
         Int(worker.rawValue) < workers ? drafts[Int(worker.rawValue)].backlog : 0
+    }
+
+    /// The bytes in the draft and in the ring. Returns zero for a loop that does not exist.
+    func inTransit(to worker: WorkerIndex) -> Int {
+        guard Int(worker.rawValue) < workers else { return 0 }
+        let draft = drafts + Int(worker.rawValue)
+        let ringBytes = draft.pointee.ringBytes()
+        return draft.pointee.count + ringBytes
     }
 
     /// Reserves `count` more bytes in the draft for `worker`.
@@ -153,7 +199,8 @@ struct Mailbox: ~Copyable {
     }
 
     /// Pushes each draft as one block, and calls `wake` for every target that received a block.
-    mutating func push(_ counters: inout LoopCounters, wake: (Int) -> Void) {
+    /// A ring that holds `ringBytesMax` is full.
+    mutating func push(ringBytesMax: Int, _ counters: inout LoopCounters, wake: (Int) -> Void) {
         isBlocked = false
         guard draftCount > 0 else { return }
         for target in 0..<workers where drafts[target].count > 0 {
@@ -161,13 +208,16 @@ struct Mailbox: ~Copyable {
             let block = MailBlock(draft.pointee.block.unsafelyUnwrapped)
             block.count = draft.pointee.count
             block.capacity = draft.pointee.capacity
-            guard draft.pointee.ring.push(block.address) else {
+            guard draft.pointee.hasRoom(bytesMax: ringBytesMax),
+                draft.pointee.ring.push(block.address)
+            else {
                 draft.pointee.backlog = draft.pointee.count
                 counters.mailDeferred += 1
                 isBlocked = true
                 continue
             }
             draftCount -= draft.pointee.count
+            draft.pointee.pushed &+= UInt64(truncatingIfNeeded: draft.pointee.count)
             draft.pointee.block = nil
             draft.pointee.count = 0
             draft.pointee.capacity = 0
@@ -179,12 +229,18 @@ struct Mailbox: ~Copyable {
 
     /// The next block from `worker`, or nil.
     func pop(from worker: Int) -> MailBlock? {
-        guard let word = inbound[worker].pop() else { return nil }
+        guard let word = inbound[worker].ring.pop() else { return nil }
         return MailBlock(address: word)
     }
 
+    /// Tells `worker` that `count` more bytes of its mail have been handled.
+    func recordHandled(_ count: Int, from worker: Int) {
+        let counter = inbound[worker].handled
+        apus_atomic_store_release_u64(counter, counter.pointee &+ UInt64(truncatingIfNeeded: count))
+    }
+
     var hasArrivals: Bool {
-        for worker in 0..<workers where !inbound[worker].isEmpty { return true }
+        for worker in 0..<workers where !inbound[worker].ring.isEmpty { return true }
         return false
     }
 }

@@ -93,6 +93,36 @@ struct LoopTests {
         #expect(loops[0].mailBacklog(to: WorkerIndex(7)) == 0)
     }
 
+    @Test("a ring and each drain are bounded in bytes, and the sender sees what is in transit")
+    func mailBytes() throws {
+        var options = LoopOptions(poller: .epoll, workers: 2)
+        options.mailRingBytes = 400
+        options.mailBytesPerTurn = 200
+        let fabric = try MailFabric(workers: 2, ringCapacity: options.mailRingCapacity)
+        let loops = try (0..<2).map {
+            try EventLoop(
+                worker: WorkerIndex(UInt16($0)), fabric: fabric, options: options,
+                poller: .epoll, listeners: [])
+        }
+        defer { for loop in loops { loop.shutDown() } }
+        let receiver = ScriptedHandler()
+        loops[1].attach(receiver)
+        let target = WorkerIndex(1)
+        for number in UInt8(0)..<5 {
+            let bytes = [UInt8](repeating: number, count: 100)
+            bytes.withUnsafeBytes { loops[0].appendMail($0, to: target) }
+            loops[0].turn(waitingAtMost: .zero)
+        }
+        #expect(loops[0].mailBacklog(to: target) == 100)
+        for left in [500, 300, 100] {
+            #expect(loops[0].mailInTransit(to: target) == left)
+            loops[1].turn(waitingAtMost: .zero)
+            loops[0].turn(waitingAtMost: .zero)
+        }
+        #expect(loops[0].mailInTransit(to: target) == 0)
+        #expect(receiver.receivedMail.map(\.bytes[0]) == [0, 1, 2, 3, 4])
+    }
+
     /// Sends consecutive 64-bit numbers to the other loop, counts the numbers it receives, and
     /// stops when all have arrived.
     final class MailExchangeHandler: LoopHandler {

@@ -89,6 +89,12 @@ extension WorkerShell {
             : links?.backlog(to: address.node) ?? 0
     }
 
+    func mailInTransit(to address: WorkerAddress) -> Int {
+        address.node == options.node
+            ? loop.mailInTransit(to: address.worker)
+            : links?.backlog(to: address.node) ?? 0
+    }
+
     // MARK: Access
 
     func permissions(for client: ClientIdentity) -> Permissions {

@@ -61,6 +61,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private static let keptMailMax = 65_536
     /// The maximum number of rounds of self-addressed mail before the loop polls its sockets again.
     private static let roundsMax = 4
+    /// A loop does not report that it has handled mail, so a sender with paused publishers polls.
+    private static let mailPollInterval = Duration.microseconds(200)
     var selfMailBytes: Int { selfMail.capacity + selfMailInProgress.capacity }
     private var deadlineTimer = TimerID.none
     private var armedDeadline = Instant.distantFuture
@@ -377,6 +379,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
             rounds += 1
         }
         if hasMore || !selfMail.isEmpty { withLoop { $0.requestTurn() } }
+        if worker.input.mail.waitsForLoop {
+            withLoop { $0.requestTurn(by: $0.now + Self.mailPollInterval) }
+        }
         worker.closeTurnMetrics()
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }

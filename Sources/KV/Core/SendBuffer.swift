@@ -200,6 +200,9 @@ package final class SendBuffer {
     package final class Block {
         package let address: WorkerAddress
         package var bytes = ByteWriter(capacity: 512)
+        /// The bytes of messages that may be added before their sender next checks whether the
+        /// destination keeps up.
+        package var uncheckedBytesLeft = 0
         init(address: WorkerAddress) { self.address = address }
 
         /// Passes whole frames from the front to `body` and removes them: at most `most` bytes, or

@@ -52,6 +52,8 @@ package final class RigPort: WorkerPort {
     package private(set) var isNodeFenced = false
     /// The mail backlog to other workers that is reported to this worker, in bytes.
     package var backlog = 0
+    /// The mail that other workers have not handled yet, as reported to this worker, in bytes.
+    package var unhandledMail = 0
     private var random: SeededRandom
     private let lateResponsePercent: Int
     private let authenticator: (any Authenticator)?
@@ -195,6 +197,7 @@ package final class RigPort: WorkerPort {
     }
 
     package func backlog(to address: WorkerAddress) -> Int { backlog }
+    package func mailInTransit(to address: WorkerAddress) -> Int { unhandledMail }
 
     package func nodeWasFenced() { isNodeFenced = true }
     package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {}

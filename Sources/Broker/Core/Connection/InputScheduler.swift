@@ -27,8 +27,10 @@ struct InputScheduler {
     private var deliveredBefore: UInt64 = 0
     private var waitingForTurn: [SessionRef] = []
     private var waitingForRoutes: [SessionRef] = []
+    var mail: MailBackpressure
 
-    init(turnDeliveries: Int) {
+    init(turnDeliveries: Int, node: NodeID) {
+        mail = MailBackpressure(node: node)
         self.turnDeliveries = UInt64(turnDeliveries)
         quantum = UInt64(turnDeliveries)
     }

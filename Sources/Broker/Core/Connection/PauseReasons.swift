@@ -17,7 +17,7 @@ struct PauseReasons: OptionSet {
     /// The connection or its tenant has used up its inbound bandwidth.
     static let bandwidth = PauseReasons(rawValue: 1 << 5)
     /// The connection has used its share of the turn, or waits for a shared resource: route
-    /// lookups, room in an inbox range, or memory for a large packet.
+    /// lookups, room in an inbox range or in the mail, or memory for a large packet.
     static let yield = PauseReasons(rawValue: 1 << 6)
 
     /// The reasons that arise from an earlier packet of the connection that is not finished.

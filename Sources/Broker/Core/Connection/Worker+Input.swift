@@ -55,6 +55,12 @@ extension Worker {
         if pausedPublishers.waitForRanges {
             pausedPublishers.removeWithRoom(in: client) { input.waitForTurn($0) }
         }
+        if !input.mail.isEmpty {
+            let resumed = input.mail.review(now: now) {
+                port.mailInTransit(to: $0) &+ sendBuffer.block(to: $0).bytes.count
+            }
+            for publisher in resumed { input.waitForTurn(publisher) }
+        }
         guard input.hasWaitingForTurn else { return }
         let waiting = input.takeWaitingForTurn()
         metrics.inputsYielded &+= UInt64(waiting.count)

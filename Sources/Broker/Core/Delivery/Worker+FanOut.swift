@@ -265,7 +265,10 @@ extension Worker {
         block.bytes.append(bigEndian: UInt16(truncatingIfNeeded: tokens.count))
         for token in tokens { block.bytes.append(bigEndian: token) }
         write(&block.bytes)
-        block.bytes.patch(bigEndian: UInt32(block.bytes.count - start - 4), at: start)
+        let size = block.bytes.count - start - 4
+        block.bytes.patch(bigEndian: UInt32(size), at: start)
+        block.uncheckedBytesLeft &-= size
+        if block.uncheckedBytesLeft < 0 { pauseIfMailBehind(block, size: size) }
         guard progress.waits else { return }
         if let message {
             awaited.append(track(&progress), to: address, returning: message)

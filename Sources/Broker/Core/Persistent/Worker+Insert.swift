@@ -87,6 +87,12 @@ extension Worker {
             }
         }
         if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
+        guard let leader else { return }
+        let block = sendBuffer.block(to: leader)
+        block.uncheckedBytesLeft &-= batch.encoder.bytes.count
+        if block.uncheckedBytesLeft < 0 {
+            pauseIfMailBehind(block, size: batch.encoder.bytes.count)
+        }
     }
 
     func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {

@@ -21,9 +21,9 @@ extension Worker {
         var position = 0
         while let filter = packet.next(bytes, &position) {
             if disconnectIfMalformed(filter, bytes, session) { return }
+            let isFilter = (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil
             let code: ReasonCode =
-                isInUse
-                ? .packetIdentifierInUse : isFilter(bytes, filter) ? .success : .topicFilterInvalid
+                isInUse ? .packetIdentifierInUse : isFilter ? .success : .topicFilterInvalid
             task.entries.append(
                 SubscribeTask.Entry(
                     filter: bytes.array(filter), options: SubscriptionOptions(rawValue: 0),
@@ -41,10 +41,6 @@ extension Worker {
         } else {
             unsubscribeTransient(task, session)
         }
-    }
-
-    private func isFilter(_ bytes: RawSpan, _ filter: ByteRange) -> Bool {
-        (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil
     }
 
     /// Closes an MQTT 3.x connection whose UNSUBSCRIBE is denied, because its UNSUBACK has no

@@ -77,6 +77,20 @@ extension Worker {
         }
     }
 
+    /// Pauses the connection that is being read if its message of `size` bytes went to a worker
+    /// that is behind. See `MailBackpressure`.
+    @inline(never)
+    func pauseIfMailBehind(_ block: SendBuffer.Block, size: Int) {
+        let inTransit = port.mailInTransit(to: block.address) &+ block.bytes.count
+        let isBehind = input.mail.isBehind(block.address, inTransit: inTransit)
+        block.uncheckedBytesLeft = isBehind ? 0 : WorkerLimits.mailCheckBytes
+        guard isBehind, let reading = input.reading else { return }
+        let session = sessions[reading]
+        if input.mail.add(size, by: session, to: block.address, inTransit: inTransit, now: now) {
+            pauseInput(session, for: .yield)
+        }
+    }
+
     /// Whether the mail backlog to a worker is so large that QoS 0 messages for it are dropped.
     func isCrowded(_ other: WorkerAddress) -> Bool {
         port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count

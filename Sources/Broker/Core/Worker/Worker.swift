@@ -146,7 +146,8 @@ package final class Worker<Port: WorkerPort> {
         self.random = random
         timers = TimerWheel(now: parts.now)
         clock = TurnClock(now: parts.now, wallTime: parts.wallTime)
-        input = InputScheduler(turnDeliveries: options.fanOut.turnDeliveries)
+        input = InputScheduler(
+            turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node)
         output = OutputWriter(port)
         tenants = TenantRegistry(options, ledger: parts.usage)
         events = EventReporter(wanted: options.wantedEvents)
@@ -247,7 +248,7 @@ package final class Worker<Port: WorkerPort> {
     package var nextDeadline: Instant {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
-            largePackets.nextReview,
+            largePackets.nextReview, input.mail.nextReview,
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 

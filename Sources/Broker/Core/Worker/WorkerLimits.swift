@@ -135,6 +135,21 @@ package enum WorkerLimits {
     /// The mail backlog to another worker, in bytes, above which QoS 0 messages for it are dropped.
     /// Responses and leases wait behind this backlog.
     package static let crowdedBytes = 8 << 20
+    /// The bytes in transit to another loop, or to another node, above which publishers are paused.
+    /// Every tenant's mail waits behind them.
+    package static let loopMailWindow = 1 << 20
+    package static let linkMailWindow = 2 << 20
+    /// The bytes that each tenant may add to a full mail window before its publishers are paused.
+    package static let mailTenantShare = 64 << 10
+    /// The bytes of messages to one worker between two checks of its mail window.
+    package static let mailCheckBytes = 16 << 10
+    /// The interval at which a full mail window is checked while publishers wait for it.
+    package static let mailReviewInterval = Duration.milliseconds(1)
+    /// How long a window that does not open blocks a tenant. Its destination may be unreachable,
+    /// and the tenant's other work must not wait for that.
+    package static let windowBlockedMax = Duration.milliseconds(500)
+    /// The maximum number of connections that are resumed in one turn when a window opens.
+    package static let windowResumedPerTurn = 64
     /// The maximum size in bytes of a publish batch that is copied to a receiver at once. The
     /// receiver's output can exceed its limit by this much.
     package static let publishBatchBytesMax = 16 << 10

@@ -44,8 +44,12 @@ package protocol WorkerPort: AnyObject {
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
-    /// The bytes of mail from earlier turns that the destination worker has not consumed yet.
+    /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring
+    /// to the destination is full or its node has not acknowledged them.
     func backlog(to address: WorkerAddress) -> Int
+    /// The bytes of mail from earlier turns that the destination has not handled yet, wherever they
+    /// are. For another node, this counts the mail to all its workers.
+    func mailInTransit(to address: WorkerAddress) -> Int
 
     /// The cluster has fenced this node's epoch. The node must start a new epoch before it can
     /// serve again.

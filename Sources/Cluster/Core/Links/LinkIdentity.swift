@@ -39,8 +39,9 @@ package struct LinkOptions: Sendable {
     package var unconfirmedTotalMax = 256 * 1024 * 1024
     package var unconfirmedShare = 1024 * 1024
     /// Received blocks are acknowledged after `confirmBytes` bytes or after `confirmTime`,
-    /// whichever comes first.
-    package var confirmBytes = 1024 * 1024
+    /// whichever comes first. Senders pause their publishers at a few MiB of unacknowledged bytes,
+    /// which may be spread over all loops of this node.
+    package var confirmBytes = 128 * 1024
     package var confirmTime = Duration.milliseconds(10)
     /// The limit on mail queued for another loop of this node. Beyond it, connections with blocks
     /// for that loop stop reading (backpressure).
