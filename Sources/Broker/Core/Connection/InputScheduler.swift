@@ -28,6 +28,8 @@ struct InputScheduler {
     private var waitingForTurn: [SessionRef] = []
     private var waitingForRoutes: [SessionRef] = []
     var mail: MailBackpressure
+    /// The filters that are being changed, and the connections whose next packet changes more.
+    var subscribing = TenantWindows<SessionRef>(limit: WorkerLimits.subscribingFiltersMax)
 
     init(turnDeliveries: Int, node: NodeID) {
         mail = MailBackpressure(node: node)

@@ -15,10 +15,15 @@ extension Worker {
         return isAdmitted || !beginYield(session)
     }
 
-    /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection. If
-    /// so, the connection is paused.
+    /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection, or
+    /// for its tenant's other subscription changes. If so, the connection is paused.
     @inline(never)
-    func waitsForPublishes(_ session: SessionHandle) -> Bool {
+    func delaysSubscriptionChange(_ session: SessionHandle) -> Bool {
+        let tenant = session.pointee.tenant
+        if session.pointee.phase == .live, !input.subscribing.hasRoom(tenant), beginYield(session) {
+            input.subscribing.wait(session.ref, of: tenant, now: now)
+            return true
+        }
         guard hasUnroutedPublishes(session), beginYield(session) else { return false }
         packetOrder.wait(session.ref)
         return true
@@ -27,6 +32,11 @@ extension Worker {
     /// Resumes the connections that no longer need to wait. Called at the end of each turn.
     func reviewInputGates() {
         if packetOrder.hasWaiting { resumeOrderedInput() }
+        var left = WorkerLimits.windowResumedPerTurn
+        while input.subscribing.hasWaiters, left > 0, let next = input.subscribing.next(now: now) {
+            left -= 1
+            withSession(next) { session in resumeInput(session, from: .yield) }
+        }
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
     }
 

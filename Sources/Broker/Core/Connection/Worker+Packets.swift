@@ -96,7 +96,7 @@ extension Worker {
     @inline(__always)
     private func mustWait(_ header: FixedHeader, _ session: SessionHandle) -> Bool {
         if header.type == .subscribe || header.type == .unsubscribe,
-            waitsForPublishes(session)
+            delaysSubscriptionChange(session)
         {
             return true
         }

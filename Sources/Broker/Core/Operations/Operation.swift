@@ -70,6 +70,15 @@ enum Operation {
     case admin(AdminTask)
     /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
+
+    /// Whether a client waits for this step of a SUBSCRIBE or UNSUBSCRIBE. A full queue to the
+    /// range does not refuse it, because `InputScheduler.subscribing` bounds such commands.
+    var isSubscriptionChange: Bool {
+        if case .route = self { return true }
+        if case .storedSubscription = self { return true }
+        if case .groupJoin = self { return true }
+        return false
+    }
 }
 
 /// The source of a publish, which is notified of its outcome.

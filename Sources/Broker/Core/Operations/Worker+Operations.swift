@@ -13,7 +13,10 @@ extension Worker {
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
         _ write: (inout ByteWriter) -> Void
     ) -> Bool {
-        submit(operation) { client.propose(store, key: key, token: $0, now: now, write) }
+        let isBounded = operation.isSubscriptionChange
+        return submit(operation) {
+            client.propose(store, key: key, token: $0, now: now, mayExceedLimits: isBounded, write)
+        }
     }
 
     /// Proposes a message for persistent sessions. `mayExceedLimits` means that its publisher will

@@ -34,6 +34,8 @@ final class SubscribeTask {
     var entries: [Entry] = []
     /// The number of pending responses.
     var waiting = 0
+    /// The packet's share of `InputScheduler.subscribing`, until the last response has arrived.
+    var charge = WindowCharge.none
     /// The number of retained-message replays for which the connection's input is paused.
     var replaying = 0
     var incarnation: UInt64 = 0

@@ -119,6 +119,7 @@ extension Worker {
             respond(task, session)
             return
         }
+        task.charge = input.subscribing.charge(valid.count, to: session.pointee.tenant)
         removeSubscriptions(task, valid, session)
     }
 

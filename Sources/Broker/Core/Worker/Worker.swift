@@ -249,6 +249,7 @@ package final class Worker<Port: WorkerPort> {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
+            input.subscribing.nextDeadline(now: now),
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 

@@ -45,6 +45,9 @@ package enum WorkerLimits {
     /// The maximum number of control operations (claims, routes, attaches) that wait for a
     /// response.
     package static let operationsMax = 1 << 21
+    /// The number of filters that one tenant's SUBSCRIBE and UNSUBSCRIBE packets may have in
+    /// progress on a worker. Further packets wait in their connections.
+    package static let subscribingFiltersMax = 1_024
     /// Retained messages fetched in one page.
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20

@@ -132,9 +132,11 @@ package final class RangeClient {
 
     package func propose(
         _ store: StoreKind, key: [UInt8], token: UInt64, now: Instant,
-        _ write: (inout ByteWriter) -> Void
+        mayExceedLimits: Bool = false, _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
-        key.withRawSpan { propose(store, key: $0, token: token, now: now, write) }
+        key.withRawSpan {
+            propose(store, key: $0, token: token, now: now, mayExceedLimits: mayExceedLimits, write)
+        }
     }
 
     private func openBatch(of route: ClientRoute, now: Instant) -> CommandBatch {

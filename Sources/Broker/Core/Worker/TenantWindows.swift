@@ -1,0 +1,105 @@
+import Base
+import Policy
+
+/// Work that counts against its tenant's window until it is passed to `TenantWindows.release`.
+struct WindowCharge {
+    fileprivate var tenant: Int32 = 0
+    fileprivate var amount: Int32 = 0
+    fileprivate var period: UInt32 = 0
+
+    static var none: WindowCharge { WindowCharge() }
+}
+
+/// Limits the work of one kind that each tenant has in progress, and holds the work that waits.
+/// Ranges serve requests in order of arrival, so this bounds how long one tenant delays another.
+///
+/// A window that stays full for `WorkerLimits.windowBlockedMax` forgets its charges. They may wait
+/// for a range that is unavailable, which must not block the tenant's work on other ranges.
+///
+/// Owned by one worker. Holds one account per tenant; the owner bounds the waiters.
+struct TenantWindows<Waiter> {
+    /// The window of one tenant.
+    private struct Account {
+        /// The sum of the unreleased charges of this `period`.
+        var used = 0
+        var period: UInt32 = 0
+        /// When the window opens at the latest. Valid while the tenant has waiters.
+        var opensAt = Instant.zero
+    }
+
+    private let limit: Int
+    /// Indexed by tenant slot.
+    private var accounts: [Account] = []
+    private var waiters = TenantRotation<Waiter>()
+
+    init(limit: Int) { self.limit = limit }
+
+    var hasWaiters: Bool { !waiters.isEmpty }
+
+    /// Whether the tenant may start more work. That work may exceed the limit.
+    func hasRoom(_ tenant: TenantSlot) -> Bool {
+        Int(tenant.index) >= accounts.count || accounts[Int(tenant.index)].used < limit
+    }
+
+    func hasWaiters(of tenant: TenantSlot) -> Bool { waiters.contains(tenant) }
+
+    mutating func charge(_ amount: Int, to tenant: TenantSlot) -> WindowCharge {
+        let index = account(of: tenant)
+        let amount = Int32(clamping: amount)
+        accounts[index].used &+= Int(amount)
+        return WindowCharge(tenant: tenant.index, amount: amount, period: accounts[index].period)
+    }
+
+    /// Releases a charge and sets it to `none`.
+    mutating func release(_ charge: inout WindowCharge) {
+        let index = Int(charge.tenant)
+        if charge.amount > 0, accounts[index].period == charge.period {
+            accounts[index].used &-= Int(charge.amount)
+        }
+        charge = .none
+    }
+
+    mutating func wait(_ waiter: Waiter, of tenant: TenantSlot, now: Instant) {
+        let index = account(of: tenant)
+        if !waiters.contains(tenant) {
+            accounts[index].opensAt = now + WorkerLimits.windowBlockedMax
+        }
+        waiters.append(waiter, for: tenant)
+    }
+
+    /// Removes and returns a waiter whose tenant has room, taking the tenants in rotation.
+    mutating func next(now: Instant) -> Waiter? {
+        let next = waiters.next { [accounts, limit] tenant in
+            let account = accounts[Int(tenant.index)]
+            return account.used < limit || account.opensAt <= now
+        }
+        guard let next else { return nil }
+        let index = Int(next.tenant.index)
+        if accounts[index].used >= limit {
+            accounts[index].used = 0
+            accounts[index].period &+= 1
+        }
+        accounts[index].opensAt = now + WorkerLimits.windowBlockedMax
+        return next.element
+    }
+
+    /// The time at which `next` has a waiter, unless a charge is released earlier.
+    @inline(__always)
+    func nextDeadline(now: Instant) -> Instant {
+        waiters.isEmpty ? .distantFuture : earliestOpening(now: now)
+    }
+
+    private func earliestOpening(now: Instant) -> Instant {
+        var earliest = Instant.distantFuture
+        waiters.forEachTenant { tenant in
+            earliest = min(earliest, hasRoom(tenant) ? now : accounts[Int(tenant.index)].opensAt)
+        }
+        return earliest
+    }
+
+    private mutating func account(of tenant: TenantSlot) -> Int {
+        let index = Int(tenant.index)
+        while accounts.count <= index { accounts.append(Account()) }
+        return index
+    }
+}
