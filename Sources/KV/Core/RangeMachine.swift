@@ -224,6 +224,9 @@ package final class MachineOutput {
     package private(set) var responseBytes = ByteWriter(capacity: 1024)
     /// The reads requested in this call.
     package private(set) var reads: [(token: UInt64, keys: [[UInt8]])] = []
+    /// The entries that searches may still visit in this turn, over all ranges of the host. A
+    /// machine subtracts its visits, and responds with short pages once none are left.
+    package var searchVisitsLeft = Int.max
 
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 

@@ -16,6 +16,8 @@ package enum RetainLimits {
     /// The maximum number of topics examined for one page. If a page ends at this limit, the next
     /// query continues from there.
     package static let pageVisits = 4_096
+    /// The topics that a page may visit even if the budget of the host's turn is spent.
+    package static let pageVisitsMin = 32
     /// The maximum bytes of records that one range caches in memory.
     static let cacheBytesMax = 32 << 20
     /// The size of the largest record that is cached, in bytes.

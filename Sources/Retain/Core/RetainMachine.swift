@@ -308,7 +308,10 @@ package final class RetainMachine: RangeMachine {
         _ page: RetainPage, _ tenant: [UInt8], _ ticket: QueryTicket, _ output: MachineOutput
     ) {
         let isBusy = !page.isList && openPages.count >= RetainLimits.openReadsMax
-        let found = isBusy ? RetainFound() : find(page, tenant)
+        let visitsMax = min(
+            max(output.searchVisitsLeft, RetainLimits.pageVisitsMin), RetainLimits.pageVisits)
+        let found = isBusy ? RetainFound() : find(page, tenant, visitsMax: visitsMax)
+        output.searchVisitsLeft -= found.visits
         if page.isList || found.entries.isEmpty {
             let op = page.isList ? RetainQuery.list : RetainQuery.match
             output.respond(ticket) { writer in
@@ -518,6 +521,8 @@ package struct RetainMetrics: Equatable, Sendable {
     package var queries: UInt64 = 0
     /// The number of pages that were read directly, without a query.
     package var walks: UInt64 = 0
+    /// The number of topics that those pages visited.
+    package var walkVisits: UInt64 = 0
     package var unreadablePairs: UInt64 = 0
     package var unreadableMessages: UInt64 = 0
 }

@@ -27,29 +27,33 @@ struct RetainFound {
     var entries: [UInt32] = []
     /// Nil if there are no more topics to scan.
     var cursor: [UInt8]?
+    /// The number of topics that were visited to find the entries.
+    var visits = 0
 }
 
 extension RetainMachine {
     /// Scans the tenant's topics from the cursor, skipping spans that cannot match. Stops when the
-    /// page is full, no further topic can match, or `RetainLimits.pageVisits` is reached.
-    func find(_ page: RetainPage, _ tenant: [UInt8]) -> RetainFound {
+    /// page is full, no further topic can match, or `visitsMax` is reached.
+    func find(_ page: RetainPage, _ tenant: [UInt8], visitsMax: Int) -> RetainFound {
         guard let number = index.tenant(tenant), !page.filter.isEmpty else {
             return RetainFound()
         }
         return page.filter.withUnsafeBytes { filter in
             let leap = FilterSeeker(filter)
             let start = page.cursor.isEmpty ? leap.first : page.cursor
-            return walk(number, leap, from: start, page)
+            return walk(number, leap, from: start, page, visitsMax: visitsMax)
         }
     }
 
     private func walk(
-        _ tenant: Int, _ leap: FilterSeeker, from start: [UInt8], _ page: RetainPage
+        _ tenant: Int, _ leap: FilterSeeker, from start: [UInt8], _ page: RetainPage,
+        visitsMax: Int
     ) -> RetainFound {
         var found = RetainFound()
         var bytes = 0
         var position = start.withUnsafeBytes { index.lowerBound(tenant, $0) }
-        for _ in 0..<RetainLimits.pageVisits {
+        while found.visits < visitsMax {
+            found.visits += 1
             guard let entry = index.entry(tenant, position) else { return found }
             let topic = index.topic(entry)
             switch leap.verdict(topic) {

@@ -45,6 +45,7 @@ extension RetainMachine {
             let start = walk.cursor.isEmpty ? leap.first : walk.cursor
             var steps = TopicSteps(start.withUnsafeBytes { index.lowerBound(tenant, $0) })
             var visitsLeft = RetainLimits.pageVisits
+            defer { metrics.walkVisits &+= UInt64(RetainLimits.pageVisits - visitsLeft) }
             var messagesLeft = walk.messagesMax
             while let entry = steps.entry(index, tenant) {
                 let topic = index.topic(entry)

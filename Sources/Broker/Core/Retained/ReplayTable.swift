@@ -1,3 +1,6 @@
+import Base
+import Policy
+
 /// The replays of retained messages that are in progress on one worker, by session.
 ///
 /// Owned by the worker. The state is not in `SessionColdState`, because every SUBSCRIBE needs it
@@ -20,8 +23,10 @@ struct ReplayTable {
 
     /// By session generation.
     private var entries: [UInt32: Entry] = [:]
-    /// Replays from a range on this worker. Each reads one page at the end of the turn.
-    private var local: [ReplayTask] = []
+    /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
+    private var local = TenantRotation<ReplayTask>()
+    /// The wildcard pages that other workers are searching for, and the replays that wait to ask.
+    var queries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
 
     // MARK: Start and end
 
@@ -123,14 +128,16 @@ struct ReplayTable {
 
     // MARK: Pages from local ranges
 
-    var hasLocalPages: Bool { !local.isEmpty }
+    var localPageCount: Int { local.count }
 
-    mutating func scheduleLocalPage(_ task: ReplayTask) { local.append(task) }
+    /// Whether a replay waits for its turn, to read a local page or to query a range.
+    var hasWaitingForTurn: Bool { !local.isEmpty || queries.hasWaiters }
 
-    mutating func takeLocalPages() -> [ReplayTask] {
-        defer { local.removeAll(keepingCapacity: true) }
-        return local
+    mutating func scheduleLocalPage(_ task: ReplayTask, _ session: SessionHandle) {
+        local.append(task, for: session.pointee.tenant)
     }
+
+    mutating func nextLocalPage() -> ReplayTask? { local.next()?.element }
 
     // MARK: Live copies
 

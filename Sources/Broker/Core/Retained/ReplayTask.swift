@@ -22,6 +22,8 @@ final class ReplayTask {
     var sent = 0
     /// The maximum number of messages that the page in flight can return.
     var asked = 0
+    /// The share of `ReplayTable.queries` that the page in flight holds.
+    var charge = WindowCharge.none
     /// Whether the last query failed and the failure has been reported.
     var isFailing = false
     /// The number of messages that are being inserted into the session's own inbox.

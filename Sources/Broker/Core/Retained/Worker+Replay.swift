@@ -101,8 +101,10 @@ extension Worker {
         if free <= 0 {
             replays.waitForPages(task)
         } else if host.home(of: .retain, at: task.position.key) != nil {
-            // Read one page per turn, so that other clients do not wait for the whole replay.
-            replays.scheduleLocalPage(task)
+            // Read page by page, so that other clients do not wait for the whole replay.
+            replays.scheduleLocalPage(task, session)
+        } else if task.isWildcard, !replays.queries.hasRoom(session.pointee.tenant) {
+            replays.queries.wait(task, of: session.pointee.tenant, now: now)
         } else {
             queryPage(task, free, session)
         }
@@ -136,24 +138,34 @@ extension Worker {
             return
         }
         replays.beginPage(of: task, messagesMax: messagesMax)
+        if task.isWildcard { task.charge = replays.queries.charge(1, to: session.pointee.tenant) }
     }
 
-    /// Sends the next page of each replay whose range has its home on this worker. Returns true if
-    /// there is more to send.
-    func advanceLocalReplays() -> Bool {
-        guard replays.hasLocalPages else { return false }
-        for task in replays.takeLocalPages() {
+    /// Continues the replays that wait for their turn, by tenant in rotation. Pages from local
+    /// ranges share `WorkerLimits.replayVisitsPerTurn`. Returns true if such pages remain.
+    func advanceReplays() -> Bool {
+        var visitsLeft = WorkerLimits.replayVisitsPerTurn
+        for _ in 0..<replays.localPageCount {
+            guard visitsLeft > 0, let task = replays.nextLocalPage() else { break }
+            visitsLeft -= WorkerLimits.replayPageVisits
             guard !task.isCancelled, let session = find(task.session),
                 session.pointee.phase == .live
             else { continue }
-            walkPage(task, session)
+            walkPage(task, session, &visitsLeft)
         }
-        return replays.hasLocalPages
+        for _ in 0..<WorkerLimits.replayQueriesMax {
+            guard let task = replays.queries.next(now: now) else { break }
+            guard !task.isCancelled, let session = find(task.session),
+                session.pointee.phase == .live
+            else { continue }
+            requestNextPage(task, session)
+        }
+        return replays.localPageCount > 0
     }
 
     /// Sends messages directly from the local store to the client's output, for as long as the
     /// client accepts them.
-    private func walkPage(_ task: ReplayTask, _ session: SessionHandle) {
+    private func walkPage(_ task: ReplayTask, _ session: SessionHandle, _ visitsLeft: inout Int) {
         let room = replayRoom(session) - replays.requestedCount(session)
         guard room > 0, let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
@@ -161,6 +173,7 @@ extension Worker {
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
         var page = ReplayPage()
+        let visitsBefore = machine.metrics.walkVisits
         let end = machine.walk(
             RetainWalk(
                 tenant: tenants.name(of: session.pointee.tenant), filter: task.filter,
@@ -177,6 +190,7 @@ extension Worker {
             return session.pointee.phase == .live && page.bytes < WorkerLimits.retainedPageBytes
                 && takesMore(session)
         }
+        visitsLeft -= Int(machine.metrics.walkVisits &- visitsBefore)
         guard session.pointee.phase == .live else { return }
         meterMatches(page, session)
         task.left -= page.messages
@@ -246,6 +260,7 @@ extension Worker {
     }
 
     func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
+        replays.queries.release(&task.charge)
         guard !task.isCancelled, let session = find(task.session),
             session.pointee.phase == .live
         else { return }

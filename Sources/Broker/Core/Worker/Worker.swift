@@ -224,7 +224,7 @@ package final class Worker<Port: WorkerPort> {
         drainCompletions()
         if !refusedInserts.isEmpty { failRefusedInserts() }
         reviewInputGates()
-        let isReplaying = replays.hasLocalPages && advanceLocalReplays()
+        let isReplaying = replays.hasWaitingForTurn && advanceReplays()
         flushAcknowledgements()
         if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
@@ -249,7 +249,7 @@ package final class Worker<Port: WorkerPort> {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
-            input.subscribing.nextDeadline(now: now),
+            input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 

@@ -51,6 +51,12 @@ package enum WorkerLimits {
     /// Retained messages fetched in one page.
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20
+    /// The topics that all replays from local ranges may visit in one turn, and the visits that
+    /// each page costs in addition.
+    package static let replayVisitsPerTurn = 4_096
+    package static let replayPageVisits = 8
+    /// The number of wildcard pages that one tenant may have requested from other workers.
+    package static let replayQueriesMax = 128
     /// The maximum number of outbox sources that are remembered.
     package static let outboxQueuesMax = 65_536
     /// The number of outbox sources, in each of two generations, that are tracked to deduplicate

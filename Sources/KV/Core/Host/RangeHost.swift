@@ -255,6 +255,7 @@ package final class RangeHost {
 
     private func work() {
         var budget = RangeLimits.appliedPerTurn
+        output.searchVisitsLeft = RangeLimits.searchVisitsPerTurn
         let work = active
         active.removeAll(keepingCapacity: true)
         // The replica that exhausts the budget goes last in the next turn.

@@ -44,6 +44,8 @@ package enum RangeLimits {
 
     /// Commands applied by one host in one turn, over all its ranges.
     package static let appliedPerTurn = 8_192
+    /// The entries that the queries of one turn may visit before their pages are shortened.
+    package static let searchVisitsPerTurn = 8_192
     /// A batch counts against `appliedPerTurn` as at least one command per this many changed pairs,
     /// because a command may have thousands of receivers. Most commands change no more than this.
     package static let changesPerCommand = 4
