@@ -86,6 +86,8 @@ package final class SimulationRun {
             parts.fanOut.slice = options.fanOutSlice
             parts.fanOut.receiversAtOnce = options.fanOutSlice
             parts.fanOut.turnDeliveries = options.fanOutSlice
+            // Other seeds keep the commands that hold many receivers.
+            if seed % 3 == 1 { (parts.fanOut.storedSlice, parts.fanOut.storedWindow) = (2, 32) }
         }
         rig = Rig(seed: seed, parts)
         admin = RigAdminClient(rig)

@@ -11,6 +11,14 @@ package struct FanOutLimits: Sendable {
     /// milliseconds of work. After a turn that exceeds it, each connection gets a smaller input
     /// quota.
     package var turnDeliveries = 32_768
+    /// A message for more persistent sessions than this is inserted in slices of this size. One
+    /// turn starts slices until it has reached this many sessions.
+    package var storedSlice = 2_048
+    /// The queue entries that one tenant's inserts may have in progress on a worker. Each
+    /// `WorkerLimits.storedBytesPerEntry` of their commands count as one more entry.
+    package var storedWindow = 4_096
+    /// The maximum total size of the messages that wait for slices, and of their route plans.
+    package var storedBytesMax = 256 << 20
 
     package init() {}
 }

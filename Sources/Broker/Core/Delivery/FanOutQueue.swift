@@ -95,6 +95,10 @@ struct FanOutQueues {
     private(set) var byteCount = 0
     /// The most recently appended message.
     private(set) var newest: FanOutTask?
+    /// The messages for persistent sessions. The other members concern only clean sessions.
+    var stored: StoredFanOuts
+
+    init(_ limits: FanOutLimits) { stored = StoredFanOuts(limits) }
 
     var count: Int { lanes.count }
     var isEmpty: Bool { lanes.isEmpty }

@@ -22,6 +22,7 @@ extension Worker {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        var isQueued = false
         if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
@@ -29,16 +30,10 @@ extension Worker {
                 plan, publisherHash: message.publisherHash,
                 tenant: tenants.nameBytes(of: message.tenant)
             )
-            var list = receiverList
-            receiverList = []
-            while let receiver = receivers.next() { list.append(receiver) }
-            limitFanOut(&list, message)
-            metrics.storedOut &+= UInt64(list.count)
-            store(&message, list, origin.outboxSource, &progress)
-            if list.count <= WorkerLimits.keptReceiversMax {
-                list.removeAll(keepingCapacity: true)
-                receiverList = list
-            }
+            isQueued =
+                plan.stored.count > fanOuts.stored.queueAbove
+                && queuesStored(&message, plan, receivers, &progress)
+            if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
         }
         for address in plan.addresses { send(&message, plan, to: address, &progress) }
         if !plan.ownTokens.isEmpty, isNew(origin),
@@ -57,8 +52,9 @@ extension Worker {
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
             // The groups' inboxes may be in different ranges, and one client may be a member of
-            // several groups.
+            // several groups. A queued message has not proposed its inserts yet.
             task.holdsLane = progress.tracker != nil && plan.hasSeveralUnorderedGroups
+            if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }
         }
     }

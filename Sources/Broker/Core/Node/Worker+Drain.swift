@@ -94,5 +94,6 @@ extension Worker {
     /// messages that members of shared groups left unacknowledged are back in the groups' inboxes.
     package var isDrained: Bool {
         isDraining && sessions.count == 0 && operations.count == 0 && groupReturns.isEmpty
+            && fanOuts.stored.isEmpty
     }
 }

@@ -168,6 +168,8 @@ final class InsertTask {
     var returning: GroupReturn?
     /// The diversion round that counts this insert until its response arrives.
     var diversionRound: GroupDiversion.Round?
+    /// The insert's share of its tenant's window; see `StoredFanOuts`.
+    var charge = WindowCharge.none
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
         self.tenant = tenant

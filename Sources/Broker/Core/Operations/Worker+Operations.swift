@@ -20,17 +20,30 @@ extension Worker {
     }
 
     /// Proposes a message for persistent sessions. `mayExceedLimits` means that its publisher will
-    /// be paused.
+    /// be paused. A published message counts against its tenant's window, and pauses the
+    /// connection that is being read if the window is then full.
     func propose(
         _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
     ) -> Bool {
-        submit(.insert(task)) { token in
+        let isAccepted = submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
                 client.propose(
                     .inbox, key: key, token: token, now: now, mayExceedLimits: mayExceedLimits
                 ) { $0.append(batch.encoder.bytes) }
             }
         }
+        // Replays and leases have their own flow control.
+        guard isAccepted, task.replay == nil, task.lease == nil else { return isAccepted }
+        let entries =
+            batch.receivers.count + batch.encoder.bytes.count / WorkerLimits.storedBytesPerEntry
+        task.charge = fanOuts.stored.windows.charge(entries, to: task.tenant)
+        if !fanOuts.stored.windows.hasRoom(task.tenant), let reading = input.reading,
+            beginYield(sessions[reading])
+        {
+            let publisher = sessions[reading].ref
+            fanOuts.stored.windows.wait(.publisher(publisher), of: task.tenant, now: now)
+        }
+        return true
     }
 
     /// Sends a query to the range that contains `key`.
@@ -85,6 +98,7 @@ extension Worker {
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
         case .match(let batch): handleMatchResponse(batch, completion, result)
         case .insert(let task):
+            fanOuts.stored.windows.release(&task.charge)
             insertDone(task, completion.status, isDone ? InsertResult(result) : nil)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil

@@ -20,6 +20,7 @@ extension Worker: CommandSplitter {
                     tracker: whole.tracker, tenant: whole.tenant,
                     receivers: whole.receivers.chosen(share.receivers))
                 if commands.isEmpty {
+                    task.charge = whole.charge
                     operations.replace(token, with: .insert(task))
                     cut.token = token
                 } else {

@@ -187,8 +187,9 @@ extension Worker {
                 task.sent += 1
                 replay(record, version, task, session)
             }
+            // Continue only while another message would be sent to the client immediately.
             return session.pointee.phase == .live && page.bytes < WorkerLimits.retainedPageBytes
-                && takesMore(session)
+                && session.pointee.windows.queue.isEmpty && !session.pointee.isOutputFull
         }
         visitsLeft -= Int(machine.metrics.walkVisits &- visitsBefore)
         guard session.pointee.phase == .live else { return }
@@ -209,11 +210,6 @@ extension Worker {
     private func mayStore(_ session: SessionHandle) -> Bool {
         !session.pointee.windows.isStored
             || client.hasRoom(.inbox, key: InboxKeys.routingKey(sessionName(session)))
-    }
-
-    /// Whether another message would be sent to the client immediately.
-    private func takesMore(_ session: SessionHandle) -> Bool {
-        session.pointee.windows.queue.isEmpty && !session.pointee.isOutputFull
     }
 
     /// Suspends the replay until the client has consumed some messages.

@@ -9,6 +9,12 @@ struct SharedName {
     let group: RouteGroup
     let filter: [UInt8]
 
+    /// Whether a filter starts as a shared subscription does. It need not be valid.
+    static func hasPrefix(_ filter: [UInt8]) -> Bool {
+        filter.first == 0x24
+            && (filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8))
+    }
+
     init?(_ whole: [UInt8]) {
         guard whole.first == 0x24 else { return nil }
         let parsed = whole.withRawSpan { bytes -> TopicFilter? in

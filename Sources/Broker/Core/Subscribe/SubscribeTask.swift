@@ -21,6 +21,10 @@ final class SubscribeTask {
         var isReserved = false
         var isSharedReserved = false
 
+        /// Whether the filter and its options ask for retained messages.
+        var mayMatchRetained: Bool {
+            !SharedName.hasPrefix(filter) && options.retainHandling != .doNotSend
+        }
         /// The QoS that SUBACK grants. It has no meaning if `code` is a failure.
         var grantedQoS: QoS { QoS(rawValue: code.rawValue & 3) ?? .atMostOnce }
         /// The requested options, with the granted QoS in place of the requested one.

@@ -98,7 +98,7 @@ extension Worker {
     private func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
             let exhausted = task.refusedFor ?? task.exhausted
-            let cause = Self.filterRefusalCause(entry.code, exhausted: exhausted)
+            let cause = EventCause.filterRefusal(entry.code, exhausted: exhausted)
             report(.subscribeRefused, session, because: cause) {
                 .packet(
                     .subscribeRefused(
@@ -107,27 +107,6 @@ extension Worker {
                         code: entry.code.logText))
             }
         }
-    }
-
-    static func filterRefusalCause(_ code: ReasonCode, exhausted: ResourceType?) -> EventCause {
-        if let exhausted, code == .quotaExceeded || code == .implementationSpecificError {
-            return exhausted.cause
-        }
-        let causes: [ReasonCode: EventCause] = [
-            .quotaExceeded: EventCause(
-                "the session has too many subscriptions, or the shared group too many members",
-                "MaxTopicFiltersPerInbox", "MaxSharedGroupMembers"),
-            .topicFilterInvalid: .topicLimits("the filter is an invalid shared subscription, or"),
-            .wildcardSubscriptionsNotSupported: EventCause(
-                "wildcards are turned off", "WildcardSubscriptionEnabled"),
-            .sharedSubscriptionsNotSupported: EventCause(
-                "shared subscriptions are turned off", "SharedSubscriptionEnabled",
-                "MQTT3SharedSubscriptionEnabled"),
-            .subscriptionIdentifiersNotSupported: EventCause(
-                "subscription identifiers are turned off", "SubscriptionIdentifierEnabled"),
-            .packetIdentifierInUse: EventCause("the packet identifier is in use"),
-        ]
-        return causes[code] ?? EventCause("storage or the permission check did not respond")
     }
 
     private func reportResponse(_ task: SubscribeTask, _ session: SessionHandle) {

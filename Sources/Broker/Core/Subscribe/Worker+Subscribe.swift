@@ -147,7 +147,7 @@ extension Worker {
             : .invalidTopicFilter(filter: String(decoding: filter, as: UTF8.self))
         disconnect(
             session, code, .disconnect(event),
-            because: Self.filterRefusalCause(code, exhausted: nil))
+            because: EventCause.filterRefusal(code, exhausted: nil))
     }
 
     /// Reports the filters that the access rules denied.

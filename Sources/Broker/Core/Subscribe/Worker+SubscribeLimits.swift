@@ -24,7 +24,7 @@ extension Worker {
             let entry = task.entries[position]
             if !take(rate, 1, tenant) {
                 exhausted = rate
-            } else if isMatchLimited, wantsRetained(entry, settings),
+            } else if isMatchLimited, settings.retainEnabled, entry.mayMatchRetained,
                 let used = exceedsMatchRate(tenant)
             {
                 exhausted = used
@@ -36,13 +36,6 @@ extension Worker {
         guard let exhausted else { return }
         task.refusedFor = exhausted
         reportExhausted(exhausted, session)
-    }
-
-    private func wantsRetained(
-        _ entry: SubscribeTask.Entry, _ settings: TenantSettings
-    ) -> Bool {
-        settings.retainEnabled && !Self.isShared(entry.filter)
-            && entry.options.retainHandling != .doNotSend
     }
 
     /// Applies the tenant's unsubscribe rate limit. Returns false if it closed an MQTT 3.x
@@ -66,11 +59,6 @@ extension Worker {
 
     // MARK: Totals
 
-    static func isShared(_ filter: [UInt8]) -> Bool {
-        filter.first == 0x24
-            && (filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8))
-    }
-
     /// Counts a transient session's new subscription against the tenant's quotas. Returns the
     /// exhausted quota, or nil on success.
     func takeSubscription(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
@@ -78,7 +66,7 @@ extension Worker {
         guard take(.totalTransientSubscriptions, 1, tenant) else {
             return .totalTransientSubscriptions
         }
-        guard Self.isShared(filter) else { return nil }
+        guard SharedName.hasPrefix(filter) else { return nil }
         guard take(.totalSharedSubscriptions, 1, tenant) else {
             tenants.giveBack(.totalTransientSubscriptions, 1, tenant)
             return .totalSharedSubscriptions
@@ -88,7 +76,7 @@ extension Worker {
 
     func giveBackSubscription(_ filter: [UInt8], _ session: SessionHandle) {
         tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
-        if Self.isShared(filter) {
+        if SharedName.hasPrefix(filter) {
             tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
         }
     }
@@ -101,7 +89,7 @@ extension Worker {
     ) -> Bool {
         let tenant = session.pointee.tenant
         let settings = tenants[tenant]
-        let isShared = Self.isShared(task.entries[position].filter)
+        let isShared = SharedName.hasPrefix(task.entries[position].filter)
         if settings.pointee.settings.totalPersistentSubscriptions != 0 {
             guard take(.totalPersistentSubscriptions, 1, tenant) else {
                 task.exhausted = .totalPersistentSubscriptions

@@ -41,8 +41,6 @@ struct TenantWindows<Waiter> {
         Int(tenant.index) >= accounts.count || accounts[Int(tenant.index)].used < limit
     }
 
-    func hasWaiters(of tenant: TenantSlot) -> Bool { waiters.contains(tenant) }
-
     mutating func charge(_ amount: Int, to tenant: TenantSlot) -> WindowCharge {
         let index = account(of: tenant)
         let amount = Int32(clamping: amount)

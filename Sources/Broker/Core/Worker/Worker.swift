@@ -102,7 +102,7 @@ package final class Worker<Port: WorkerPort> {
     var merging = MergeTable()
     var awaited = AwaitedDeliveries()
     /// Messages with many receivers, which are delivered in slices; see `Worker+FanOutSlices`.
-    var fanOuts = FanOutQueues()
+    var fanOuts: FanOutQueues
     /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
     /// while `fanOuts` is not empty.
     var sliceAbove: Int
@@ -161,6 +161,7 @@ package final class Worker<Port: WorkerPort> {
         filters = FilterTable(seed: options.seed)
         routing = RouteResolver(address: options.address, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
+        fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
         admin.attach(to: self)
@@ -216,9 +217,11 @@ package final class Worker<Port: WorkerPort> {
         drainSome()
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
+        let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
         resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
+            || isStoring
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
         drainCompletions()
@@ -250,6 +253,7 @@ package final class Worker<Port: WorkerPort> {
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
             input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
+            fanOuts.stored.windows.nextDeadline(now: now),
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 

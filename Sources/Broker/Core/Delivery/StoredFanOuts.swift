@@ -1,0 +1,119 @@
+import Base
+import Dist
+import Policy
+
+/// A message that is being inserted into the queues of persistent sessions in slices.
+final class StoredFanOut {
+    /// The message. `Worker.endWait` releases it.
+    let parked: ParkedPublish
+    /// Retained until the last slice. `receivers` points into it.
+    let plan: RoutePlan
+    var receivers: StoredReceivers
+    /// If it has a tracker, one leg stays open until the last slice is proposed.
+    var progress: FanOutProgress
+    /// The connection that is paused until then.
+    var publisher: SessionRef?
+    /// The bytes that this message counts towards `FanOutLimits.storedBytesMax`.
+    fileprivate var byteCount = 0
+
+    init(
+        _ parked: ParkedPublish, _ plan: RoutePlan, _ receivers: StoredReceivers,
+        _ progress: FanOutProgress
+    ) {
+        self.parked = parked
+        self.plan = plan
+        self.receivers = receivers
+        self.progress = progress
+    }
+}
+
+/// Paces the messages for persistent sessions, so that no tenant fills the lanes to the inbox
+/// ranges, and no message takes a whole turn.
+///
+/// ```
+///   few receivers ───────────────────────────────> proposed; a full window pauses the publisher
+///   many, or the topic has a queue ──> queue of the topic ──> slices, while the window has room
+/// ```
+/// A topic's messages are proposed in order, each to all its receivers before the next one starts.
+/// Owned by one worker. Beyond `FanOutLimits.storedBytesMax`, no topic gets a new queue, and the
+/// worker empties a queue when it adds to it. A queue is among the waiters of `windows`, except
+/// while it is being served.
+struct StoredFanOuts {
+    /// The waiting messages of one topic, oldest first.
+    final class Queue {
+        let tenant: TenantSlot
+        fileprivate let key: Key
+        fileprivate var messages: ArraySlice<StoredFanOut> = []
+
+        fileprivate init(_ key: Key) {
+            self.key = key
+            tenant = key.tenant
+        }
+
+        var first: StoredFanOut? { messages.first }
+    }
+
+    /// What waits for room in a tenant's window.
+    enum Waiter {
+        case publisher(SessionRef)
+        case topic(Queue)
+    }
+
+    /// A hash collision is harmless: the colliding topics only wait for each other.
+    struct Key: Hashable {
+        var tenant: TenantSlot
+        var topicHash: UInt64
+    }
+
+    var windows: TenantWindows<Waiter>
+    private let limits: FanOutLimits
+    private var queues: [Key: Queue] = [:]
+    private var byteCount = 0
+    /// A message with more stored routes may have to be queued. It is 0 while any message is.
+    private(set) var queueAbove: Int
+
+    init(_ limits: FanOutLimits) {
+        self.limits = limits
+        windows = TenantWindows(limit: limits.storedWindow)
+        queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax)
+    }
+
+    var isEmpty: Bool { queues.isEmpty }
+    var isOverLimit: Bool { byteCount > limits.storedBytesMax }
+
+    /// The number of receivers in one slice of a message with this payload size.
+    func slice(payloadBytes: Int) -> Int {
+        limits.storedSlice * (1 + payloadBytes / WorkerLimits.storedSliceBytes)
+    }
+
+    func mustQueue(_ key: Key, routes: Int, payloadBytes: Int) -> Bool {
+        if queues[key] != nil { return true }
+        if isOverLimit { return false }
+        return routes > slice(payloadBytes: payloadBytes)
+            || routes > WorkerLimits.storedAtOnceMax && !windows.hasRoom(key.tenant)
+    }
+
+    mutating func append(_ message: StoredFanOut, _ key: Key, now: Instant) -> Queue {
+        let queue = queues[key] ?? Queue(key)
+        if queue.messages.isEmpty {
+            queues[key] = queue
+            windows.wait(.topic(queue), of: key.tenant, now: now)
+        }
+        let sharesPlan =
+            queue.messages.last?.plan.stored.baseAddress == message.plan.stored.baseAddress
+        message.byteCount =
+            message.parked.record.count + WorkerLimits.fanOutTaskBytes
+            + (sharesPlan ? 0 : message.plan.byteCount)
+        queue.messages.append(message)
+        byteCount += message.byteCount
+        queueAbove = 0
+        return queue
+    }
+
+    /// Removes the queue's first message after its last slice.
+    mutating func removeFirst(of queue: Queue) {
+        byteCount -= queue.messages.removeFirst().byteCount
+        if queue.messages.isEmpty { queues[queue.key] = nil }
+        if queues.isEmpty { queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax) }
+    }
+}

@@ -1,0 +1,110 @@
+import Base
+import Dist
+import MQTT
+import Policy
+
+/// Hands a message to the persistent sessions of its plan, at once or in slices. See
+/// `StoredFanOuts`.
+extension Worker {
+    /// Proposes the inserts for the next receivers, at most `most`. Returns their number.
+    @discardableResult
+    func storeNext(
+        _ most: Int, of receivers: inout StoredReceivers, _ message: inout Message,
+        _ progress: inout FanOutProgress
+    ) -> Int {
+        var list = receiverList
+        receiverList = []
+        while list.count < most, let receiver = receivers.next() { list.append(receiver) }
+        let count = list.count
+        limitFanOut(&list, message)
+        metrics.storedOut &+= UInt64(list.count)
+        store(&message, list, progress.origin.outboxSource, &progress)
+        if list.count <= WorkerLimits.keptReceiversMax {
+            list.removeAll(keepingCapacity: true)
+            receiverList = list
+        }
+        return count
+    }
+
+    /// Queues the message if it must be inserted in slices, or behind such a message. Until its
+    /// last slice, its connection is paused, and its publisher's will and next connection wait.
+    @inline(never)
+    func queuesStored(
+        _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
+        _ progress: inout FanOutProgress
+    ) -> Bool {
+        var isOutbox = false
+        if case .outbox(let task) = progress.origin {
+            // The next connection of the will's client could overtake a queued will.
+            if task.ready?.isWill == true { return false }
+            isOutbox = true
+        }
+        let key = StoredFanOuts.Key(tenant: message.tenant, topicHash: hash.hash(message.topicName))
+        let size = message.payload.count
+        guard fanOuts.stored.mustQueue(key, routes: plan.stored.count, payloadBytes: size) else {
+            return false
+        }
+        var parked = ParkedPublish(
+            record: message.record(), origin: progress.origin, tenant: message.tenant)
+        parked.record.retain()
+        plan.retain()
+        parked.publisherHash = message.publisherHash
+        packetOrder.park(message.publisherHash)
+        if !isOutbox {
+            parked.publisher = message.publisherHash
+            parking.addWaiting(message.publisherHash)
+        }
+        if progress.waits { _ = track(&progress) }
+        let task = StoredFanOut(parked, plan, receivers, progress)
+        if let reading = input.reading, beginYield(sessions[reading]) {
+            task.publisher = sessions[reading].ref
+        }
+        let queue = fanOuts.stored.append(task, key, now: now)
+        // Messages whose publishers cannot be paused have filled the queues.
+        while fanOuts.stored.isOverLimit, queue.first !== task { storeSlice(of: queue) }
+        return true
+    }
+
+    /// Resumes publishers and proposes slices, for the tenants whose windows have room. Returns
+    /// true if more could be done at once.
+    func advanceStoredFanOuts() -> Bool {
+        var receiversLeft = options.fanOut.storedSlice
+        var publishersLeft = WorkerLimits.windowResumedPerTurn
+        while receiversLeft > 0, publishersLeft > 0 {
+            switch fanOuts.stored.windows.next(now: now) {
+            case nil: return false
+            case .publisher(let publisher):
+                publishersLeft -= 1
+                input.waitForTurn(publisher)
+            case .topic(let queue):
+                receiversLeft -= max(storeSlice(of: queue), 1)
+                guard queue.first != nil else { continue }
+                fanOuts.stored.windows.wait(.topic(queue), of: queue.tenant, now: now)
+            }
+        }
+        return true
+    }
+
+    /// Proposes the next slice of a queue's first message. Returns the number of its receivers.
+    @discardableResult
+    private func storeSlice(of queue: StoredFanOuts.Queue) -> Int {
+        guard let task = queue.first else { return 0 }
+        let record = task.parked.record
+        var message = Message(record: record.bytes, tenant: queue.tenant, block: record)
+        let settings = tenants[queue.tenant]
+        let routes = task.plan.stored.count
+        // The tenant's fan-out limits apply to the whole list of receivers.
+        let mayBeLimited =
+            routes > settings.pointee.settings.persistentFanoutMax
+            || routes > settings.pointee.settings.persistentFanoutBytesMax / record.count
+        let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
+        let count = storeNext(most, of: &task.receivers, &message, &task.progress)
+        guard count < most else { return count }
+        fanOuts.stored.removeFirst(of: queue)
+        task.plan.release()
+        if let publisher = task.publisher { input.waitForTurn(publisher) }
+        endWait(of: task.parked)
+        if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
+        return count
+    }
+}
