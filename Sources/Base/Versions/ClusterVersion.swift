@@ -12,6 +12,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     package static let legacy = ClusterVersion(rawValue: 1)
     /// Release 0.4.0, the first that supports rolling upgrades.
     package static let rollingUpgrades = ClusterVersion(rawValue: 2)
+    /// Nodes exchange `MessageKind.isolation`.
+    package static let isolation = ClusterVersion(rawValue: 3)
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }
