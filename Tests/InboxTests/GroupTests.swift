@@ -103,6 +103,23 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["3"])
     }
 
+    @Test("idle members take turns whatever their credit, and one that lags is passed over")
+    func turns() throws {
+        var incarnation: UInt64 = 0
+        for (token, name) in [(1, "anna"), (2, "bert"), (3, "carl")] as [(UInt64, String)] {
+            incarnation = try #require(join(name))
+            credit(name, token: token, token == 1 ? 640 : 64)
+        }
+        var tokens: [UInt64] = []
+        for number in 1...10 {
+            _ = insert("\(number)", incarnation)
+            let lease = try #require(leased().first)
+            tokens.append(lease.token)
+            if number != 5 { acknowledge(lease.sequence) }
+        }
+        #expect(tokens == [1, 2, 3, 1, 2, 3, 1, 3, 1, 3])
+    }
+
     @Test("late credit from a member's earlier connection does not affect its current one")
     func lateCredit() throws {
         let incarnation = try #require(join("anna"))
