@@ -15,6 +15,8 @@ struct GroupOrder {
     private var diversions: [UInt64: GroupDiversion] = [:]
     /// Members on other workers that have reported that they have no room.
     private var busyMembers: Set<RemoteMember> = []
+    /// Members on other workers that have reported a backlog.
+    private var backloggedMembers: Set<RemoteMember> = []
     /// The identities of the outboxes whose message to several groups has completed in this turn.
     private var freedOutboxes: [UInt64] = []
 
@@ -90,12 +92,39 @@ struct GroupOrder {
             && busyMembers.contains(RemoteMember(address: member.address, token: member.token))
     }
 
-    mutating func record(_ member: RemoteMember, hasRoom: Bool) {
-        if hasRoom { busyMembers.remove(member) } else { busyMembers.insert(member) }
+    func hasBacklog(_ member: PlanMember) -> Bool {
+        !backloggedMembers.isEmpty
+            && backloggedMembers.contains(
+                RemoteMember(address: member.address, token: member.token))
+    }
+
+    /// A member on another node that has room and no backlog. The search starts at random, so that
+    /// such members get equal shares.
+    func idleMemberOnOtherNode(
+        _ plan: RoutePlan, _ group: PlanGroup, _ random: inout SeededRandom
+    ) -> PlanMember? {
+        let count = Int(group.transientCount - group.nodeCount)
+        let first = random.below(count)
+        for step in 0..<count {
+            let position = Int(group.firstMember + group.nodeCount) + (first + step) % count
+            let member = plan.members[position]
+            if !isBusy(member), !hasBacklog(member) { return member }
+        }
+        return nil
+    }
+
+    mutating func record(_ member: RemoteMember, _ room: MemberRoom) {
+        switch room {
+        case .exhausted: busyMembers.insert(member)
+        case .available: busyMembers.remove(member)
+        case .backlogBegan: backloggedMembers.insert(member)
+        case .backlogEnded: backloggedMembers.remove(member)
+        }
     }
 
     mutating func forgetMembers(of node: NodeID) {
         busyMembers = busyMembers.filter { $0.address.node != node }
+        backloggedMembers = backloggedMembers.filter { $0.address.node != node }
     }
 
     // MARK: Outboxes that wait for a message to several groups
@@ -116,7 +145,24 @@ struct RemoteMember: Hashable {
     var token: UInt64
 }
 
+/// What a member's worker reports to a publisher's worker in `MessageKind.memberRoom`.
+enum MemberRoom: UInt8 {
+    case exhausted = 0
+    case available = 1
+    /// These two go to another node only from `ClusterVersion.isolation` on.
+    case backlogBegan = 2
+    case backlogEnded = 3
+}
+
 extension RoutePlan {
+    /// Picks a random member for a QoS 0 message when no member in the rotation has room. Prefers a
+    /// member on another node.
+    func fallbackMember(of group: PlanGroup, _ random: inout SeededRandom) -> PlanMember {
+        let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
+        let position = first + random.below(Int(group.transientCount) - first)
+        return members[Int(group.firstMember) + position]
+    }
+
     /// Whether one client could get messages of this plan through different `$share` groups.
     var hasSeveralUnorderedGroups: Bool {
         groups.count > 1 && groups.indices.count { !groups[$0].isOrdered } > 1

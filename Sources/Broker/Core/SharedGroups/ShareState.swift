@@ -280,6 +280,7 @@ final class ShareState {
     /// The workers that were told to skip this member, each with the route token by which it knows
     /// the member.
     var workersNotifiedBusy: [RemoteMember] = []
+    var backlog = MemberBacklog()
 
     deinit {
         for run in takeRuns() { run.block.release() }

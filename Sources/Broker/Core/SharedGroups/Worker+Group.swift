@@ -103,6 +103,7 @@ extension Worker {
         else { return }
         share.remove(membership)
         announceRoom(share)
+        announce(.backlogEnded, to: share.backlog.takeNotified())
         // The member keeps the messages that it holds, whether sent or queued. This connection will
         // acknowledge them.
         for sequence in share.flights.keys.sorted() {
@@ -144,6 +145,7 @@ extension Worker {
         guard let share = session.pointee.cold?.share else { return }
         groupMembers.remove(session.ref)
         announceRoom(share)
+        announce(.backlogEnded, to: share.backlog.takeNotified())
         // Return the messages in the order in which they were sent.
         var runs = share.takeRuns()
         for sequence in share.flights.keys.sorted() {
@@ -452,6 +454,9 @@ extension Worker {
     /// acknowledgements.
     func endRuns(_ count: Int, _ share: ShareState, _ session: SessionHandle) {
         share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
+        if share.backlog.isAnnounced, !share.backlog.exists(session, now: now) {
+            announce(.backlogEnded, to: share.backlog.takeNotified())
+        }
         if session.pointee.flags.contains(.sharesFull) {
             share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
         }

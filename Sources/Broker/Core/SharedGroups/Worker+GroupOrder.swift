@@ -14,7 +14,7 @@ import Policy
 ///   have reached other members by then. It queues the message and reports that it is busy.
 ///
 /// ```
-///  memberRoom:  route token u64 | has room u8
+///  memberRoom:  route token u64 | `MemberRoom` u8
 /// ```
 extension Worker {
     // MARK: Publishers with messages in the group's queue
@@ -30,41 +30,49 @@ extension Worker {
 
     // MARK: Busy members on other workers
 
-    /// Called after a member has accepted a message from another worker. If the member has no room
-    /// for the next one, tells that worker to skip it until `announceRoom` is called.
+    /// Called after a member has accepted a message from another worker. Tells that worker if the
+    /// member has a backlog. If the member has no room for the next message, tells it to skip the
+    /// member until `announceRoom` is called.
     func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress) {
         guard let subscriber = filters.subscribers(token).first else { return }
         let session = sessions[subscriber.session]
+        guard let share = session.pointee.cold?.share else { return }
         let notified = RemoteMember(address: sender, token: token.rawValue)
-        guard !canSendNow(session), let share = session.pointee.cold?.share,
-            !share.workersNotifiedBusy.contains(notified)
-        else { return }
+        if share.backlog.exists(session, now: now),
+            sender.node == address.node || sendBuffer.versions.active >= .isolation,
+            share.backlog.announce(to: notified)
+        {
+            announce(.backlogBegan, to: [notified])
+        }
+        guard !canSendNow(session), !share.workersNotifiedBusy.contains(notified) else { return }
         share.workersNotifiedBusy.append(notified)
-        sendRoom(false, notified)
+        announce(.exhausted, to: [notified])
     }
 
     /// Tells the workers that skip this member to stop doing so, because it has room again or is
     /// leaving.
     func announceRoom(_ share: ShareState) {
-        for notified in share.workersNotifiedBusy { sendRoom(true, notified) }
+        announce(.available, to: share.workersNotifiedBusy)
         share.workersNotifiedBusy = []
     }
 
-    private func sendRoom(_ hasRoom: Bool, _ notified: RemoteMember) {
-        guard !cluster.isLost(notified.address.node) else { return }
-        sendBuffer.send(.memberRoom, to: notified.address) { writer in
-            writer.append(bigEndian: notified.token)
-            writer.append(hasRoom ? 1 : 0)
+    func announce(_ room: MemberRoom, to workers: [RemoteMember]) {
+        for notified in workers where !cluster.isLost(notified.address.node) {
+            sendBuffer.send(.memberRoom, to: notified.address) { writer in
+                writer.append(bigEndian: notified.token)
+                writer.append(room.rawValue)
+            }
         }
     }
 
     func receiveMemberRoom(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
-        guard let token = try? reader.readUInt64(body), let hasRoom = try? reader.readUInt8(body)
+        guard let token = try? reader.readUInt64(body), let state = try? reader.readUInt8(body),
+            let room = MemberRoom(rawValue: state)
         else {
             metrics.damagedFrames &+= 1
             return
         }
-        groupOrder.record(RemoteMember(address: sender, token: token), hasRoom: hasRoom != 0)
+        groupOrder.record(RemoteMember(address: sender, token: token), room)
     }
 }

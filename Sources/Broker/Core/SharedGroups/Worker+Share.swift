@@ -13,6 +13,10 @@ import Policy
 /// | `$share`, in `ClusterWideSharedGroups` | the same, on any node |
 /// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
+/// If every member with room on this node has a backlog (`MemberBacklog`), a member on another node
+/// that has none gets the message directly. The group's inbox would serve as well, but a busy
+/// publisher never returns from that slower path.
+///
 /// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
 /// leader knows which persistent members are online. If a member on another worker has gone, that
 /// worker returns the message, which then goes into the group's inbox. The same happens if the
@@ -53,7 +57,7 @@ extension Worker {
             // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
             return nextMember(.atMostOnce, message.tenant, plan, index)
-                ?? fallbackMember(plan, group)
+                ?? plan.fallbackMember(of: group, &random)
         }
         if progress.origin.mayRepeat(message.qos)
             || groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
@@ -61,14 +65,6 @@ extension Worker {
             return nil
         }
         return nextMember(message.qos, message.tenant, plan, index)
-    }
-
-    /// Picks a random member for a QoS 0 message when no member in the rotation has room. Prefers a
-    /// member on another node.
-    private func fallbackMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
-        let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
-        let position = first + random.below(Int(group.transientCount) - first)
-        return plan.members[Int(group.firstMember) + position]
     }
 
     private func storeForGroup(
@@ -154,6 +150,8 @@ extension Worker {
         let near = Int(staysHere ? group.nodeCount : group.transientCount)
         let count = near + Int(group.memberCount - group.transientCount)
         let first = plan.groups[index].turn.first(of: count, now: now)
+        var chosen: (position: Int, member: PlanMember)?
+        var isBacklogged = false
         for step in 0..<count {
             let position = (first + step) % count
             guard position < near else { return (position, count, nil) }
@@ -162,10 +160,27 @@ extension Worker {
             if member.address == address ? !hasRoom(token, qos) : groupOrder.isBusy(member) {
                 continue
             }
-            let needsLease = member.address != address && qos != .atMostOnce && token.hasSmallWindow
-            return (position, count, needsLease ? nil : member)
+            isBacklogged = staysHere && qos != .atMostOnce && hasBacklog(member)
+            if !isBacklogged || chosen == nil { chosen = (position, member) }
+            if !isBacklogged { break }
         }
-        return (first, count, nil)
+        guard let (position, nearest) = chosen else { return (first, count, nil) }
+        let idle = isBacklogged ? groupOrder.idleMemberOnOtherNode(plan, group, &random) : nil
+        let member = idle ?? nearest
+        let needsLease =
+            member.address != address && qos != .atMostOnce
+            && FilterToken(member.token).hasSmallWindow
+        return (position, count, needsLease ? nil : member)
+    }
+
+    @inline(never)
+    private func hasBacklog(_ member: PlanMember) -> Bool {
+        guard member.address == address else { return groupOrder.hasBacklog(member) }
+        guard let subscriber = filters.subscribers(FilterToken(member.token)).first else {
+            return false
+        }
+        let session = sessions[subscriber.session]
+        return session.pointee.cold?.share?.backlog.exists(session, now: now) == true
     }
 
     /// Called only for groups that have members both on this node and on other nodes.

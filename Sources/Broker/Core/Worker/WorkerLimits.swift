@@ -87,6 +87,10 @@ package enum WorkerLimits {
     package static let groupCreditMessages = 64
     package static let groupCreditMessagesMax = 640
     package static let groupCreditInterval = Duration.seconds(5)
+    /// A group member has a backlog if it has at least this many unacknowledged messages, and at
+    /// least as many as it finishes in this time.
+    package static let groupBacklogMessagesMin = 16
+    package static let groupBacklogTime = Duration.milliseconds(100)
     /// The maximum number of retry intervals that are skipped while an inbox is full: 6.4 s.
     package static let refusedPauseMax = 63
     /// The maximum number of messages of departed members that are in flight to one group's inbox.
