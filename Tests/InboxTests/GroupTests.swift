@@ -120,6 +120,73 @@ struct GroupTests {
         #expect(tokens == [1, 2, 3, 1, 2, 3, 1, 3, 1, 3])
     }
 
+    private func report(_ member: String, token: UInt64, _ access: GroupMemberAccess) {
+        var message = GroupCreditMessage(
+            group: group, member: Array(member.utf8), connectionToken: token, credit: 5)
+        message.access = access
+        host.send(.groupCredit) { message.encode(into: &$0) }
+    }
+
+    @Test("a refused message waits for a member with room, and later messages pass it")
+    func refused() throws {
+        let incarnation = try #require(join("anna"))
+        _ = join("bert")
+        credit("bert", token: 2, 1)
+        _ = insert("1", incarnation)
+        credit("anna", token: 1, 5)
+        _ = insert("2", incarnation)
+        #expect(leased().map(\.token) == [2, 1])
+        report("anna", token: 1, .init(level: .partial, refused: [1, 2]))
+        #expect(leased().isEmpty, "the first message is not Anna's to refuse")
+        _ = insert("3", incarnation)
+        #expect(leased().map(\.text) == ["3"])
+        acknowledge(1)
+        let moved = leased()
+        #expect(moved.map(\.text) == ["2"] && moved.first?.token == 2)
+        report("anna", token: 1, .init(level: .partial, refused: [2]))
+        #expect(leased().isEmpty && host.takeDrops().isEmpty)
+    }
+
+    @Test("a refused message waits for an offline member, and is dropped when that member leaves")
+    func unreadable() throws {
+        let incarnation = try #require(join("anna"))
+        _ = join("bert")
+        credit("anna", token: 1, 5)
+        _ = insert("1", incarnation)
+        #expect(leased().count == 1)
+        for _ in 0..<2 { report("anna", token: 1, .init(level: .partial, refused: [1])) }
+        #expect(leased().isEmpty && host.takeDrops().isEmpty)
+        #expect(leave("bert") == 1)
+        #expect(leased().isEmpty && host.takeDrops().map(\.reason) == [.notAuthorized])
+    }
+
+    @Test("a revoked member is offered a message once, and again after its rules have changed")
+    func revoked() throws {
+        let incarnation = try #require(join("anna"))
+        credit("anna", token: 1, 5)
+        _ = insert("1", incarnation)
+        #expect(leased().count == 1)
+        report("anna", token: 1, .init(level: .revoked, refused: [1]))
+        report("anna", token: 1, .init(level: .revoked))
+        #expect(leased().isEmpty && host.takeDrops().isEmpty)
+        report("anna", token: 1, .init(level: .full, revision: 1))
+        #expect(leased().map(\.text) == ["1"])
+    }
+
+    @Test("a member's access follows the fields of its credit")
+    func accessBytes() {
+        var message = GroupCreditMessage(group: group, member: [7], connectionToken: 1, credit: 5)
+        var plain = ByteWriter(capacity: 64)
+        var extended = ByteWriter(capacity: 64)
+        message.encode(into: &plain)
+        message.access = .init(level: .revoked, revision: 3, refused: [9])
+        message.encode(into: &extended)
+        let access: [UInt8] = [2, 0, 0, 0, 3, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9]
+        let (before, bytes) = (plain.array, extended.array)
+        #expect(bytes == before + access)
+        #expect(bytes.withUnsafeBytes { GroupCreditMessage.decode($0) } == message)
+    }
+
     @Test("late credit from a member's earlier connection does not affect its current one")
     func lateCredit() throws {
         let incarnation = try #require(join("anna"))

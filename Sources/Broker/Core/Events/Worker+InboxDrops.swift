@@ -22,13 +22,14 @@ extension Worker {
             case .qos0Offline: .offlineQoS0
             case .groupEnded: .groupUnavailable
             case .mailboxFull: .mailboxFull
+            case .notAuthorized: .noSubPermission
             }
         let sessionID =
             String(decoding: dropped.principal, as: UTF8.self) + "/"
             + String(decoding: dropped.session.clientID, as: UTF8.self)
         let stop = SessionEvent.sessionStop(sessionID: sessionID, isStored: true)
         switch dropped.reason {
-        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull:
+        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized:
             report(.storedDropped(reason: reason), dropped, tenant, dropping: reason)
         case .queueFull:
             let event = SessionEvent.overflowed(isOldest: true, dropCount: Int(dropped.count))

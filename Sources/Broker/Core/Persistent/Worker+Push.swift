@@ -165,7 +165,9 @@ extension Worker {
         }
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         entry.record.withUnsafeBytes { record in
-            entry.subscriptionIDs.withUnsafeBufferPointer { identifiers in
+            entry.subscriptionIDs.withUnsafeBufferPointer { all in
+                var identifiers = all
+                let mark = OrderedGroupMark.remove(from: &identifiers)
                 var message = Message(record: record, tenant: session.pointee.tenant, block: block)
                 // Replayed messages, which have no version, were already counted when they were
                 // proposed.
@@ -183,8 +185,12 @@ extension Worker {
                         sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
                 }
                 let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
+                var isReturned = false
+                if let mark, !isOvertaken {
+                    isReturned = returnIfDenied(&message, entry, mark: mark, session)
+                }
                 let isSent =
-                    !isOvertaken && permitsDelivery(message, qos, session)
+                    !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
                     && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
                         && !isAwaited(message, stored))
                     && !isTooSlow(message, qos, session)

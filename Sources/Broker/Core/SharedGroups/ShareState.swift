@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 import MQTT
 
 /// A session's membership in a shared group, as its worker sees it.
@@ -45,17 +46,23 @@ final class GroupMembership {
     var isMarked = false
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
+    var restriction = MemberRestriction()
 
-    init(
-        session: SessionRef, group: SessionName, name: [UInt8], clientID: [UInt8],
-        incarnation: UInt64?, filter: [UInt8], slot: UInt32?, options: SubscriptionOptions,
-        subscriptionID: UInt32
+    /// Returns nil if `filter` is not a shared subscription. `address` and `epoch` are those of the
+    /// session's worker.
+    init?(
+        _ session: SessionHandle, tenant: [UInt8], _ address: WorkerAddress, _ epoch: LivenessEpoch,
+        filter: [UInt8], slot: UInt32?, options: SubscriptionOptions, subscriptionID: UInt32
     ) {
-        self.session = session
-        self.group = group
-        self.name = name
-        self.clientID = clientID
+        guard let shared = SharedName(filter) else { return nil }
+        let incarnation = session.pointee.stored?.incarnation
+        self.session = session.ref
         self.incarnation = incarnation
+        group = shared.inbox(tenant)
+        name =
+            incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
+            ?? GroupMemberName.transient(address, epoch, connectionToken: session.token)
+        clientID = session.pointee.clientID
         self.filter = filter
         self.slot = slot
         self.options = options
@@ -130,6 +137,10 @@ final class GroupReturn {
         record.retain()
         self.group = group
         self.record = record
+    }
+
+    convenience init(_ flight: SharedInFlightMessage) {
+        self.init(group: flight.membership.group, record: flight.record)
     }
 
     deinit { record.release() }
@@ -295,9 +306,18 @@ final class ShareState {
         return latest
     }
 
+    /// Whether the access rules would now refuse the subscription in this slot.
+    @inline(never)
+    func isRevoked(slot: UInt32) -> Bool { membership(slot: slot)?.restriction.level == .revoked }
+
     func membership(filter: [UInt8]) -> GroupMembership? { byFilter[filter] }
 
     func membership(group: SessionName) -> GroupMembership? { byGroup[group.clientID] }
+
+    /// The membership in the group that has this `OrderedGroupMark`.
+    func membership(mark: UInt32) -> GroupMembership? {
+        memberships.first { OrderedGroupMark.of($0.group.clientID) == mark }
+    }
 
     func add(_ membership: GroupMembership) {
         memberships.append(membership)

@@ -29,8 +29,10 @@ extension Worker {
             known.options = options
             known.subscriptionID = task.subscriptionID
         } else {
-            let membership = membership(
-                entry.filter, slot: slot, options, task.subscriptionID, session)
+            let membership = GroupMembership(
+                session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,
+                filter: entry.filter, slot: slot, options: options,
+                subscriptionID: task.subscriptionID)
             guard let membership else { return }
             shareState(session).add(membership)
         }
@@ -48,22 +50,6 @@ extension Worker {
             task.waiting -= 1
             task.entries[position].code = .unspecifiedError
         }
-    }
-
-    private func membership(
-        _ filter: [UInt8], slot: UInt32?, _ options: SubscriptionOptions, _ subscriptionID: UInt32,
-        _ session: SessionHandle
-    ) -> GroupMembership? {
-        guard let shared = SharedName(filter) else { return nil }
-        let incarnation = session.pointee.stored?.incarnation
-        let name =
-            incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
-            ?? GroupMemberName.transient(address, epoch, connectionToken: session.token)
-        return GroupMembership(
-            session: session.ref,
-            group: shared.inbox(tenants.name(of: session.pointee.tenant)), name: name,
-            clientID: session.pointee.clientID, incarnation: incarnation, filter: filter,
-            slot: slot, options: options, subscriptionID: subscriptionID)
     }
 
     private func shareState(_ session: SessionHandle) -> ShareState {
@@ -174,7 +160,7 @@ extension Worker {
     func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {
-            returnToGroup(flight)
+            returnToGroup(GroupReturn(flight))
         } else {
             groupAcknowledgements.add(flight.membership, flight.sequence, .released)
         }
@@ -182,7 +168,7 @@ extension Worker {
     }
 
     private func endFlight(_ flight: SharedInFlightMessage) {
-        if flight.sequence == 0, flight.qos == .atLeastOnce { returnToGroup(flight) }
+        if flight.sequence == 0, flight.qos == .atLeastOnce { returnToGroup(GroupReturn(flight)) }
         flight.record.release()
     }
 
@@ -205,11 +191,7 @@ extension Worker {
         run.block.release()
     }
 
-    private func returnToGroup(_ flight: SharedInFlightMessage) {
-        returnToGroup(GroupReturn(group: flight.membership.group, record: flight.record))
-    }
-
-    private func returnToGroup(_ task: GroupReturn) {
+    func returnToGroup(_ task: GroupReturn) {
         metrics.groupReturns &+= 1
         sendReturns(groupReturns.append(task))
     }
@@ -227,7 +209,7 @@ extension Worker {
     private func put(_ task: GroupReturn) -> Bool {
         var message = Message(
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
-        guard let tenant = tenantSlot(of: message) else { return false }
+        guard let tenant = tenants.register(tenantOf: message) else { return false }
         message.tenant = tenant
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
@@ -262,34 +244,43 @@ extension Worker {
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }
-                    grantGroupCredit(membership, session)
+                    if membership.restriction.isOutdated(session.pointee.access) {
+                        reviewAccess(membership, ifSubscribable: .full, session)
+                    }
+                    grantGroupCredit(membership, session, repeatsRefusals: isTimer)
                 }
             }
         }
         if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&timers, now: now) }
     }
 
-    /// Raises the credit of a member that finishes its leases quickly, without waiting for the next
-    /// credit timer.
-    func raiseCreditIfEarned(_ membership: GroupMembership) {
+    /// Sends a member's credit without waiting for the next credit timer, if the member finishes
+    /// its leases quickly enough for more credit or has been denied a message.
+    func updateCredit(_ membership: GroupMembership) {
         guard membership.isGranted, !membership.isLeaving, let session = find(membership.session),
-            membership.raiseCredit()
+            session.pointee.phase == .live,
+            membership.raiseCredit() || membership.restriction.hasNews
         else { return }
         grantGroupCredit(membership, session)
     }
 
-    private func grantGroupCredit(_ membership: GroupMembership, _ session: SessionHandle) {
+    func grantGroupCredit(
+        _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false
+    ) {
         let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
-        sendGroupCredit(membership, session, UInt32(credit))
+        let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
+        sendGroupCredit(membership, session, UInt32(credit), access)
     }
 
     private func sendGroupCredit(
-        _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32
+        _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32,
+        _ access: GroupMemberAccess? = nil
     ) {
-        let message = GroupCreditMessage(
+        var message = GroupCreditMessage(
             group: membership.group, member: membership.name,
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
+        message.access = access
         guard credit == 0 else { return sendGroupCredit(message) }
         membership.finalCredit = message
         sendFinalCredit(of: membership)
@@ -321,9 +312,11 @@ extension Worker {
     ) {
         for one in subscriptions where SharedName(one.filter) != nil {
             guard
-                let membership = membership(
-                    one.filter, slot: nil, SubscriptionOptions(rawValue: one.options),
-                    one.subscriptionID, session),
+                let membership = GroupMembership(
+                    session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,
+                    filter: one.filter, slot: nil,
+                    options: SubscriptionOptions(rawValue: one.options),
+                    subscriptionID: one.subscriptionID),
                 session.pointee.cold?.share?.membership(filter: one.filter) == nil
             else { continue }
             membership.isGranted = true
@@ -342,8 +335,8 @@ extension Worker {
     // MARK: Direct deliveries
 
     /// Delivers a message to one member on this worker. Returns false if the member has gone, is
-    /// about to be disconnected, or has no room. With `mayQueue`, the member queues a message that
-    /// cannot be sent yet.
+    /// about to be disconnected, may not read the message, or has no room. With `mayQueue`, the
+    /// member queues a message that cannot be sent yet.
     func deliverToMember(
         _ message: inout Message, _ token: FilterToken, mayQueue: Bool
     ) -> Bool {
@@ -355,6 +348,11 @@ extension Worker {
             !isAccessRevoked(session)
         else { return false }
         let delivery = membership.delivery(message.qos, retain: message.retain)
+        if session.pointee.flags.contains(.checksDelivery),
+            !mayRead(message, delivery.qos, membership, session)
+        {
+            return false
+        }
         frames.removeAll()
         isFanOut = false
         if delivery.qos == .atMostOnce {

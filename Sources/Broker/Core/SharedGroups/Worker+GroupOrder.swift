@@ -30,21 +30,23 @@ extension Worker {
 
     // MARK: Busy members on other workers
 
-    /// Called after a member has accepted a message from another worker. Tells that worker if the
-    /// member has a backlog. If the member has no room for the next message, tells it to skip the
-    /// member until `announceRoom` is called.
-    func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress) {
+    /// Called after another worker has offered a member a message. Tells that worker if the member
+    /// has a backlog. If the member has no room for the next message or is revoked, tells it to
+    /// skip the member until `announceRoom` is called.
+    func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress, isDelivered: Bool) {
         guard let subscriber = filters.subscribers(token).first else { return }
         let session = sessions[subscriber.session]
         guard let share = session.pointee.cold?.share else { return }
         let notified = RemoteMember(address: sender, token: token.rawValue)
-        if share.backlog.exists(session, now: now),
+        if isDelivered, share.backlog.exists(session, now: now),
             sender.node == address.node || sendBuffer.versions.active >= .isolation,
             share.backlog.announce(to: notified)
         {
             announce(.backlogBegan, to: [notified])
         }
-        guard !canSendNow(session), !share.workersNotifiedBusy.contains(notified) else { return }
+        guard isDelivered ? !canSendNow(session) : share.isRevoked(slot: token.slot),
+            !share.workersNotifiedBusy.contains(notified)
+        else { return }
         share.workersNotifiedBusy.append(notified)
         announce(.exhausted, to: [notified])
     }

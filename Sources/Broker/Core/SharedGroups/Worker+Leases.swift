@@ -60,6 +60,11 @@ extension Worker {
     ) {
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
+        if session.pointee.flags.contains(.checksDelivery),
+            refusesLease(entry, delivery.qos, membership, session)
+        {
+            return
+        }
         let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
         let mustTake = !mayRepeat && entry.sequence != 0
         if delivery.qos == .atMostOnce, !mustTake {
@@ -131,8 +136,12 @@ extension Worker {
         if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
             return transfer(lease, incarnation)
         }
+        let message = Message(
+            record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = find(membership.session), session.pointee.phase == .live,
-            !isAccessRevoked(session)
+            !isAccessRevoked(session),
+            sendBuffer.versions.active < .isolation
+                || mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
             groupAcknowledgements.add(membership, lease.sequence, .released)
@@ -177,7 +186,7 @@ extension Worker {
             origin: lease.incarnation, sequence: 1)
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
-        guard let slot = tenantSlot(of: message) else { return }
+        guard let slot = tenants.register(tenantOf: message) else { return }
         inserts.begin(
             tenant: membership.group.tenant, source: source,
             expiry: message.remainingSeconds(messageTime), terms: insertTerms(slot))
@@ -268,7 +277,7 @@ extension Worker {
         for membership in groupAcknowledgements.take() {
             membership.isMarked = false
             flushAcknowledgements(of: membership)
-            raiseCreditIfEarned(membership)
+            updateCredit(membership)
         }
     }
 

@@ -146,7 +146,7 @@ extension Worker {
         let group = plan.groups[index]
         let staysHere =
             group.nodeCount != group.transientCount && group.nodeCount > 0
-            && !isClusterWide(plan.string(group.name), tenant)
+            && !tenants.isClusterWide(plan.string(group.name), tenant)
         let near = Int(staysHere ? group.nodeCount : group.transientCount)
         let count = near + Int(group.memberCount - group.transientCount)
         let first = plan.groups[index].turn.first(of: count, now: now)
@@ -183,16 +183,15 @@ extension Worker {
         return session.pointee.cold?.share?.backlog.exists(session, now: now) == true
     }
 
-    /// Called only for groups that have members both on this node and on other nodes.
-    @inline(never)
-    private func isClusterWide(_ name: UnsafeRawBufferPointer, _ tenant: TenantSlot) -> Bool {
-        tenants[tenant].pointee.settings.clusterWideGroups.contains(name)
-    }
-
     private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return false }
         let session = sessions[subscriber.session]
         guard session.pointee.phase == .live, !session.pointee.isOutputFull else {
+            return false
+        }
+        if session.pointee.flags.contains(.checksDelivery),
+            session.pointee.cold?.share?.isRevoked(slot: token.slot) == true
+        {
             return false
         }
         if qos == .atMostOnce { return true }
@@ -231,10 +230,14 @@ extension Worker {
                 group: SessionName(tenant: tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
+        var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
+        if sendBuffer.versions.active >= .isolation {
+            identifiers.append(OrderedGroupMark.of(name))
+        }
         let receiver = StoredReceiver(
             clientID: plan.string(member.clientID), incarnation: member.incarnation,
             maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
-            subscriptionIDs: member.subscriptionID == 0 ? [] : [member.subscriptionID])
+            subscriptionIDs: identifiers)
         storeShared(&message, receiver, source, &progress, returning: returned)
     }
 
@@ -263,7 +266,7 @@ extension Worker {
         if !progress.waits, isCrowded(member.address) {
             return dropBeforeReceivers(.mailboxFull, message, 1)
         }
-        let isOrdered = groupID.count > 2 && groupID[2] == UInt8(ascii: "o")
+        let isOrdered = InboxKeys.isOrderedGroup(groupID)
         // A QoS 2 message that the member may have received must not go to another member
         // [MQTT-4.8.2-5].
         let mayReturn = member.address.node != address.node && message.qos == .atLeastOnce
@@ -300,15 +303,13 @@ extension Worker {
             var message = Message(record: record, tenant: TenantSlot(0))
             let isDelivered = deliverToMember(&message, FilterToken(token), mayQueue: true)
             guard isAwaited else {
-                if !isDelivered {
-                    returnUnlogged(record, UnsafeRawBufferPointer(rebasing: bytes[name.range]))
-                }
+                if !isDelivered { returnUnlogged(record, [UInt8](bytes[name.range])) }
                 return
             }
-            if isDelivered {
-                if !isOrdered { announceIfBusy(FilterToken(token), to: sender) }
-                return acknowledgeDelivery(.now, to: sender)
+            if !isOrdered {
+                announceIfBusy(FilterToken(token), to: sender, isDelivered: isDelivered)
             }
+            if isDelivered { return acknowledgeDelivery(.now, to: sender) }
             metrics.deliveriesReturned &+= 1
             // Acknowledge earlier deliveries first, because the sender matches acknowledgements by
             // counting.
@@ -323,14 +324,14 @@ extension Worker {
         }
     }
 
-    /// Passes a QoS 0 message that a member can no longer take to its group, once. The group either
+    /// Passes a QoS 0 message that a member cannot take to its group. The group either
     /// delivers it or drops and counts it.
-    private func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: UnsafeRawBufferPointer) {
+    func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: [UInt8]) {
         var message = Message(record: record, tenant: TenantSlot(0))
-        guard let tenant = tenantSlot(of: message) else { return }
+        guard let tenant = tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         var progress = FanOutProgress(origin: .none, waits: false)
-        storeForGroup(&message, [UInt8](group), .none, &progress)
+        storeForGroup(&message, group, .none, &progress)
     }
 
     /// Handles a delivery that another worker has returned. The message goes into the group's
@@ -368,7 +369,7 @@ extension Worker {
     private func returnToGroup(
         _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
     ) {
-        guard let tenant = tenantSlot(of: message) else { return }
+        guard let tenant = tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         let publish = trackers[tracker]
         if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
@@ -378,13 +379,6 @@ extension Worker {
         var progress = FanOutProgress(origin: publish.pointee.origin, waits: true)
         progress.tracker = tracker
         storeForGroup(&message, groupID, progress.origin, &progress)
-    }
-
-    /// The slot of the tenant that is named in a message's record.
-    func tenantSlot(of message: borrowing Message) -> TenantSlot? {
-        TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap {
-            tenants.register($0)
-        }
     }
 }
 

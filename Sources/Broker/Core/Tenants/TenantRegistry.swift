@@ -64,6 +64,14 @@ struct TenantRegistry: ~Copyable {
         return slot
     }
 
+    /// Like `register`, for the tenant that is named in a message's record.
+    mutating func register(tenantOf message: borrowing Message) -> TenantSlot? {
+        guard let name = TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)) else {
+            return nil
+        }
+        return register(name)
+    }
+
     /// Whether the configuration allows clients of this tenant.
     func admits(_ name: TenantName) -> Bool { store.admits(name) }
 
@@ -84,6 +92,12 @@ struct TenantRegistry: ~Copyable {
 
     @inline(__always)
     func queuePolicy(_ slot: TenantSlot) -> SessionQueuePolicy { SessionQueuePolicy(cache[slot]) }
+
+    /// Whether `ClusterWideSharedGroups` names a group.
+    @inline(never)
+    func isClusterWide(_ group: UnsafeRawBufferPointer, _ slot: TenantSlot) -> Bool {
+        cache[slot].pointee.settings.clusterWideGroups.contains(group)
+    }
 
     func isDebugged(_ slot: TenantSlot) -> Bool {
         Int(slot.index) < cache.count && cache[slot].pointee.settings.debugModeEnabled

@@ -114,6 +114,11 @@ package enum InboxLimits {
     package static let groupLeasesPerMember = 1024
     /// A member that holds this many bytes of unacknowledged messages gets no further leases.
     package static let groupLeaseBytesPerMember = 1 << 20
+    /// A member that has refused this many of the queued messages gets no further leases.
+    package static let groupRefusalsPerMember = 8_192
+    /// The number of messages that wait for an offline member because no online one may read them.
+    /// Further ones are dropped, or an abandoned session would stop the group.
+    package static let groupUnreadableMax = 4_096
     /// The bytes that a persistent session counts towards its tenant's storage, in addition to its
     /// queue.
     package static let sessionBytes = 128

@@ -378,6 +378,8 @@ package struct GroupCreditMessage: Equatable, Sendable {
     /// The owner epoch of the connection. It is needed because a message from an earlier connection
     /// of the same member may arrive later.
     package var ownerEpoch: OwnerEpoch
+    /// Nil, and not encoded, unless the member has been denied a message.
+    package var access: GroupMemberAccess?
 
     package init(
         group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32,
@@ -397,14 +399,16 @@ package struct GroupCreditMessage: Equatable, Sendable {
         writer.append(bigEndian: connectionToken)
         writer.append(bigEndian: credit)
         writer.append(bigEndian: ownerEpoch.rawValue)
+        access?.encode(into: &writer)
     }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupCreditMessage? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
-        let message = GroupCreditMessage(
+        var message = GroupCreditMessage(
             group: SessionName(&fields), member: fields.bytes16(), connectionToken: fields.u64(),
             credit: fields.u32(), ownerEpoch: OwnerEpoch(fields.u64()))
+        if fields.remaining > 0 { message.access = GroupMemberAccess(&fields) }
         return fields.isComplete ? message : nil
     }
 }

@@ -181,6 +181,8 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     /// A QoS 0 message for a session that is offline, lagging or out of credit.
     case qos0Offline = 3
     case groupEnded = 4
+    /// No member of a shared group may read the message.
+    case notAuthorized = 8
     /// Like `sessionEnded`, but caused by the session expiry interval.
     case sessionExpired = 5
     /// A QoS 0 message for a session whose worker cannot keep up.
@@ -189,6 +191,7 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
+        case .notAuthorized: false
         case .sessionEnded, .sessionExpired: true
         case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull: false
         }

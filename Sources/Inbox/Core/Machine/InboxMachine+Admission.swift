@@ -226,7 +226,7 @@ extension InboxMachine {
     /// On the leader, proposes a command that records whether a group has connected members, if
     /// that has changed.
     func recordPresence(_ index: Int32, _ output: MachineOutput) {
-        let isConnected = sessions[index].pointee.leases?.members.isEmpty == false
+        let isConnected = sessions[index].pointee.leases?.hasReader == true
         guard isConnected != sessions[index].pointee.hasConnectedSubscriber else { return }
         let command = GroupPresenceCommand(group: name(index), hasConnectedMember: isConnected)
         propose(.groupPresence(command), for: index, output)

@@ -12,6 +12,8 @@ import KV
 /// | 0 | sent round-robin to an online member, unlogged | | |
 /// | 0, stored | taken, durably | stays with the member | |
 ///
+/// A message that a member may not read goes to another member; see `GroupLeases`.
+///
 /// A member's name is opaque here. It identifies one incarnation of a session, so the leave of an
 /// earlier incarnation does not affect a later one.
 ///
@@ -167,7 +169,7 @@ extension InboxMachine {
     }
 
     func endLease(_ index: Int32, _ sequence: UInt64) {
-        sessions[index].pointee.leases?.end(sequence)
+        sessions[index].pointee.leases?.forget(sequence)
     }
 
     /// Handles `MessageKind.groupCredit`.
@@ -178,13 +180,17 @@ extension InboxMachine {
         guard index >= 0, sessions[index].pointee.kind == .group else { return }
         if credit.credit > 0 {
             guard extras(index).hasMember(credit.member) else { return }
-            let leases = sessions[index].pointee.leases ?? GroupLeases()
+            let leases =
+                sessions[index].pointee.leases
+                ?? GroupLeases(isOrdered: InboxKeys.isOrderedGroup(credit.group.clientID))
             sessions[index].pointee.leases = leases
             leases.grant(
                 min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member,
                 address,
                 token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
                 fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0))
+            let queue = sessions[index].pointee.queue
+            leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }
         } else {
             sessions[index].pointee.leases?.remove(address, token: credit.connectionToken)
         }
@@ -205,6 +211,11 @@ extension InboxMachine {
         }
         let incarnation = sessions[index].pointee.incarnation
         let name = name(index)
+        // The member returns a message that it may not read, unless it is flagged as a redelivery.
+        // If even this member is restricted, the message could otherwise circle for ever.
+        let flags = PushFlags(
+            qos: receiver.options.qos, retain: receiver.options.retain,
+            isRedelivery: member.level != .full, owesPubrel: false)
         output.sendBuffer.send(.groupPush, to: member.address) { writer in
             writer.append(InboxLimits.formatVersion)
             name.encode(into: &writer)
@@ -212,7 +223,7 @@ extension InboxMachine {
             writer.append(bigEndian: member.token)
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: UInt64(0))
-            writer.append(receiver.options.stored)
+            writer.append(flags.rawValue)
             writer.append(UInt8(0))
             writer.append(bytes32: record)
         }
@@ -221,8 +232,31 @@ extension InboxMachine {
     /// Leases queued entries, oldest first, to members with free credit, and then reads their
     /// messages.
     func dispatchGroup(_ index: Int32, _ output: MachineOutput) {
+        dropUnreadable(index, output)
         leaseNextPage(index, output)
         loadPagedEntries(index, output)
+    }
+
+    /// Proposes the removal of the entries that no member may read, and counts them as dropped.
+    private func dropUnreadable(_ index: Int32, _ output: MachineOutput) {
+        guard let leases = sessions[index].pointee.leases else { return }
+        let extras = extras(index)
+        let queue = sessions[index].pointee.queue
+        var rest = leases.takeUnreadable(memberCount: extras.members.count) {
+            extras.taker(of: $0)
+        }[...]
+        reportDropped(index, .notAuthorized, rest.count { queue?.index(of: $0) != nil }, output)
+        while !rest.isEmpty {
+            let name = name(index)
+            let entries = rest.prefix(InboxLimits.groupLeasesPerMember).map {
+                AcknowledgeCommand.Entry(sequence: $0, kind: .acknowledged)
+            }
+            rest = rest.dropFirst(entries.count)
+            let item = AcknowledgeCommand.Item(
+                clientID: name.clientID, ownerEpoch: .none, entries: entries)
+            let command = AcknowledgeCommand(tenant: name.tenant, items: [item])
+            propose(.acknowledge(command), for: index, output)
+        }
     }
 
     /// Leases a new entry without reading it from the store, if every earlier entry has been sent
@@ -234,7 +268,7 @@ extension InboxMachine {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
-            let best = leases.best
+            case .member(let best) = leases.candidate(for: entry.sequence)
         else { return false }
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
@@ -262,14 +296,21 @@ extension InboxMachine {
         else { return }
         var page = EntryPage()
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
-        while at < queue.entries.count, page.hasRoom {
+        scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
             if !entry.isRemoved, !leases.isLeased(entry.sequence) {
                 // A taken entry goes only to the member that took it. That member may not have the
                 // message yet.
-                let member =
-                    entry.isReleased ? taker(index, entry.sequence, leases) : leases.best
-                if member == nil, !entry.isReleased { break }
+                var member: Int?
+                if entry.isReleased {
+                    member = extras(index).taker(of: entry.sequence).flatMap(leases.position)
+                } else {
+                    switch leases.candidate(for: entry.sequence) {
+                    case .member(let best): member = best
+                    case .wait: break scan
+                    case .skip: break
+                    }
+                }
                 if let member, entry.isReleased || !isExpired(entry) {
                     leases.lease(entry, to: member)
                     add(entry, of: index, to: &page)
@@ -281,11 +322,6 @@ extension InboxMachine {
         guard !page.entries.isEmpty else { return }
         leases.isReading = true
         _ = read(index, page.keys, .group(page.entries), output)
-    }
-
-    /// Returns the index of the member that has taken an entry, if that member is online.
-    private func taker(_ index: Int32, _ sequence: UInt64, _ leases: GroupLeases) -> Int? {
-        extras(index).taker(of: sequence).flatMap { leases.position(of: $0) }
     }
 
     func completeGroupRead(

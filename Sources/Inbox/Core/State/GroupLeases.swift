@@ -3,6 +3,11 @@ import KV
 
 /// The online members of a shared group and the entries leased to them. This state exists only on
 /// the leader and is not replicated.
+///
+/// A member refuses an entry that it may not read, and is not offered it again until its rules or
+/// its connection change. A revoked member is offered an entry only if no other online member can
+/// still accept it. An entry that all online members have refused stays in the queue, unless
+/// `takeUnreadable` returns it.
 final class GroupLeases {
     /// A member that is online.
     struct Member {
@@ -22,10 +27,25 @@ final class GroupLeases {
         /// The epoch of the fence that was being swept for the member's node when the member came
         /// online. The member belongs to a later epoch.
         var fenced: LivenessEpoch
+        /// From the member's latest `GroupMemberAccess`.
+        var level = GroupMemberAccess.Level.full
+        var revision: UInt32 = 0
+        /// The queued entries that the member may not read.
+        var refused: Set<UInt64> = []
 
         var room: Int {
-            heldBytes < InboxLimits.groupLeaseBytesPerMember ? credit - held.count : 0
+            heldBytes < InboxLimits.groupLeaseBytesPerMember
+                && refused.count < InboxLimits.groupRefusalsPerMember ? credit - held.count : 0
         }
+    }
+
+    /// Who can accept an entry now.
+    enum Candidate {
+        case member(Int)
+        /// No member has room. Later entries must wait too.
+        case wait
+        /// The members with room have refused this entry. Later entries may pass it.
+        case skip
     }
 
     /// The members in the order in which they came online, except that removing one moves the last
@@ -46,19 +66,39 @@ final class GroupLeases {
     private var turn = 0
     /// The position after the member that got the latest lease.
     private var leaseTurn = 0
+    /// An ordered group fills one member after the other, to keep a publisher's messages together.
+    private let isOrdered: Bool
+    /// Whether any online member has less than full access.
+    private var isRestricted = false
+    /// The oldest entry that was skipped because the members that may read it had no room.
+    private var firstSkipped = UInt64.max
+    /// The refused entries that `takeUnreadable` has not examined yet.
+    private var unexamined: [UInt64] = []
+    /// The entries whose removal has been proposed. Never iterated.
+    private var discarded: Set<UInt64> = []
 
-    /// Returns the next online member in round-robin order, for a message that is not stored.
-    /// Returns nil if no member is online.
+    init(isOrdered: Bool) { self.isOrdered = isOrdered }
+
+    /// Whether a member is online whose subscription has not been revoked.
+    var hasReader: Bool { members.contains { $0.level != .revoked } }
+
+    /// Returns the next online member in round-robin order, for a message that is not stored. Only
+    /// the members with the most access take turns. Returns nil if no member is online.
     func nextOnline() -> Member? {
         guard !members.isEmpty else { return nil }
-        turn = (turn + 1) % members.count
+        let level = isRestricted ? members.lazy.map(\.level.rawValue).min() : nil
+        repeat {
+            turn = (turn + 1) % members.count
+        } while level != nil && members[turn].level.rawValue != level
         return members[turn]
     }
 
     /// Position of a member, if it is online.
     func position(of name: [UInt8]) -> Int? { positions[name] }
 
-    func isLeased(_ sequence: UInt64) -> Bool { holders[sequence] != nil }
+    func isLeased(_ sequence: UInt64) -> Bool {
+        holders[sequence] != nil || !discarded.isEmpty && discarded.contains(sequence)
+    }
 
     func holder(of sequence: UInt64) -> Member? {
         guard let holder = holders[sequence], let at = positions[holder.name] else { return nil }
@@ -66,9 +106,11 @@ final class GroupLeases {
     }
 
     private func change(_ at: Int, _ body: (inout Member) -> Void) {
-        if members[at].room > 0 { withRoom -= 1 }
+        let hadRoom = members[at].room > 0
         body(&members[at])
-        if members[at].room > 0 { withRoom += 1 }
+        guard hadRoom != (members[at].room > 0) else { return }
+        withRoom += hadRoom ? -1 : 1
+        if !hadRoom { (nextUnleased, firstSkipped) = (min(nextUnleased, firstSkipped), .max) }
     }
 
     func lease(_ entry: SessionQueue.Entry, to member: Int) {
@@ -87,6 +129,16 @@ final class GroupLeases {
         change(at) { member in
             if let held = member.held.firstIndex(of: sequence) { member.held.remove(at: held) }
             member.heldBytes -= holder.byteCount
+        }
+    }
+
+    /// Ends the lease of an entry that was acknowledged or no longer exists, and its refusals.
+    func forget(_ sequence: UInt64) {
+        end(sequence)
+        if !discarded.isEmpty { discarded.remove(sequence) }
+        guard isRestricted else { return }
+        for at in members.indices where members[at].refused.contains(sequence) {
+            change(at) { $0.refused.remove(sequence) }
         }
     }
 
@@ -132,6 +184,7 @@ final class GroupLeases {
 
     /// Removes a member. Its leased entries become available to other members.
     func remove(_ name: [UInt8]) {
+        defer { examineRefusals() }
         guard let at = positions.removeValue(forKey: name) else { return }
         let gone = members[at]
         let last = members.removeLast()
@@ -146,6 +199,13 @@ final class GroupLeases {
         }
     }
 
+    /// After a member has gone, the others may all have refused entries that were waiting for it.
+    private func examineRefusals() {
+        guard isRestricted else { return }
+        unexamined = members.first?.refused.sorted() ?? []
+        accessChanged()
+    }
+
     /// Marks the persistent members on a fenced node as offline. They remain members of the group.
     /// Transient members are removed from the group separately.
     func removeStored(lostWith fence: InboxFence) {
@@ -155,19 +215,99 @@ final class GroupLeases {
         for member in lost { remove(member.name) }
     }
 
-    /// The index of the member with room that holds the fewest messages, or nil if none has room.
-    /// Members that hold equally many take turns. Free credit would be no measure, because the
-    /// credit of a member grows with the messages that it gets.
-    var best: Int? {
-        guard withRoom > 0 else { return nil }
+    // MARK: Choosing a member
+
+    func candidate(for sequence: UInt64) -> Candidate {
+        guard withRoom > 0 else { return .wait }
+        guard isRestricted else { return best { _ in true }.map { .member($0) } ?? .wait }
+        func mayRead(_ at: Int) -> Bool { !members[at].refused.contains(sequence) }
+        let skipsRevoked = members.indices.contains { members[$0].level != .revoked && mayRead($0) }
+        if let at = best(where: { mayRead($0) && !(skipsRevoked && members[$0].level == .revoked) })
+        {
+            return .member(at)
+        }
+        if members.indices.allSatisfy(mayRead) { return .wait }
+        if members.indices.contains(where: mayRead) { firstSkipped = min(firstSkipped, sequence) }
+        return .skip
+    }
+
+    /// The index of the eligible member with room that holds the fewest messages. Members that hold
+    /// equally many take turns. Free credit would be no measure, because the credit of a member
+    /// grows with the messages that it gets.
+    private func best(where isEligible: (Int) -> Bool) -> Int? {
+        if isOrdered { return members.indices.first { members[$0].room > 0 && isEligible($0) } }
         var best: Int?
         var fewest = Int.max
         for step in members.indices {
             let at = (leaseTurn + step) % members.count
-            guard members[at].room > 0, members[at].held.count < fewest else { continue }
+            guard members[at].room > 0, members[at].held.count < fewest, isEligible(at) else {
+                continue
+            }
             (best, fewest) = (at, members[at].held.count)
             if fewest == 0 { break }
         }
         return best
+    }
+
+    // MARK: Entries that members may not read
+
+    /// Records what a credit message says about its member's access, and cancels the leases that
+    /// the member refuses. `isQueued` tells whether an entry still exists.
+    func recordAccess(
+        _ credit: GroupCreditMessage, from address: WorkerAddress, isQueued: (UInt64) -> Bool
+    ) {
+        guard isRestricted || credit.access != nil else { return }
+        guard let at = positions[credit.member], members[at].address == address,
+            members[at].token == credit.connectionToken
+        else { return }
+        let access = credit.access ?? GroupMemberAccess()
+        if access.level != members[at].level || access.revision != members[at].revision {
+            change(at) {
+                ($0.level, $0.revision) = (access.level, access.revision)
+                $0.refused = []
+            }
+            accessChanged()
+        }
+        // Expired entries leave the queue without an acknowledgement.
+        if access.refused.isEmpty { change(at) { $0.refused = $0.refused.filter(isQueued) } }
+        for sequence in access.refused where holders[sequence]?.name == credit.member {
+            cancelLease(sequence)
+            // The member refused this entry under rules that it no longer has.
+            guard access.level != .full else { continue }
+            change(at) { $0.refused.insert(sequence) }
+            unexamined.append(sequence)
+        }
+    }
+
+    private func accessChanged() {
+        isRestricted = members.contains { $0.level != .full }
+        nextUnleased = 0
+    }
+
+    /// Returns the refused entries that the caller must drop, and never leases them again:
+    /// - Those that all `memberCount` members have refused, unless every member is revoked. The
+    ///   queue of such a group waits for a reader, as it does while all members are offline.
+    /// - Those that all online members have refused, beyond `InboxLimits.groupUnreadableMax`.
+    /// - Those that their `taker` has refused, because no other member may get them.
+    func takeUnreadable(memberCount: Int, taker: (UInt64) -> [UInt8]?) -> [UInt64] {
+        guard !unexamined.isEmpty else { return [] }
+        let sequences = unexamined
+        unexamined = []
+        let reader = members.firstIndex { $0.level != .revoked }
+        return sequences.filter { sequence in
+            if let name = taker(sequence) {
+                guard let at = positions[name], members[at].refused.contains(sequence) else {
+                    return false
+                }
+            } else {
+                guard let reader, members.allSatisfy({ $0.refused.contains(sequence) }),
+                    members.count >= memberCount
+                        || members[reader].refused.count > InboxLimits.groupUnreadableMax
+                else { return false }
+            }
+            forget(sequence)
+            discarded.insert(sequence)
+            return true
+        }
     }
 }

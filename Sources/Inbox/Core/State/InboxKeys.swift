@@ -115,6 +115,11 @@ package enum InboxKeys {
         [0] + Array(share.utf8) + [0x2F] + group + [0x2F] + filter
     }
 
+    /// Whether a `groupID` is that of an `$oshare` group.
+    package static func isOrderedGroup(_ id: [UInt8]) -> Bool {
+        id.count > 2 && id[2] == UInt8(ascii: "o")
+    }
+
     /// Returns the pseudo client ID of a publisher without a session, such as the API or a group
     /// that redispatches a message.
     package static func publisherID(_ name: [UInt8]) -> [UInt8] { [0, 0] + name }

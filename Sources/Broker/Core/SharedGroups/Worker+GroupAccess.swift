@@ -1,0 +1,103 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Skips a member of a shared group that may not read a message. Only the member's worker knows its
+/// rules, so the member passes the message on:
+///
+/// | the message came | the member |
+/// |---|---|
+/// | directly | does not accept it, and it goes to the group's inbox |
+/// | as a lease | refuses it in a credit message, and is not offered it again |
+/// | from the inbox, unlogged | returns it, unless the inbox knew that the member is restricted |
+/// | through its own queue (`$oshare`) | returns it to the group's inbox |
+///
+/// Before `ClusterVersion.isolation`, only the first row applies, and the member drops the others.
+extension Worker {
+    /// Whether a member may read a message. Unlike `permitsDelivery`, this drops nothing. A denial
+    /// is reported to the group's inbox at the end of the turn.
+    func mayRead(
+        _ message: borrowing Message, _ qos: QoS, _ membership: GroupMembership,
+        _ session: SessionHandle
+    ) -> Bool {
+        guard !isAccessRevoked(session) else { return false }
+        guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
+        else { return true }
+        let isAllowed: Bool
+        if let permissions = access.permissions {
+            let topic = RawSpan(_unsafeBytes: message.topicName)
+            isAllowed = access.withIdentity(
+                of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+            ) { permissions.allowsReceive(topic, qos: qos.rawValue, $0) }
+        } else {
+            isAllowed =
+                !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
+        }
+        if !isAllowed, sendBuffer.versions.active >= .isolation,
+            membership.restriction.level == .full || membership.restriction.isOutdated(access)
+        {
+            reviewAccess(membership, ifSubscribable: .partial, session)
+        }
+        return isAllowed
+    }
+
+    /// Determines a member's level of access under the current rules.
+    func reviewAccess(
+        _ membership: GroupMembership, ifSubscribable level: GroupMemberAccess.Level,
+        _ session: SessionHandle
+    ) {
+        let filter = SharedName(membership.filter)?.filter ?? membership.filter
+        let qos = membership.options.maximumQoS
+        let isAllowed = filter.withRawSpan { permitsSubscribe($0, qos, isShared: true, session) }
+        membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
+        groupAcknowledgements.mark(membership)
+    }
+
+    /// Gives a message from the group's inbox back if the member may not read it. Returns whether
+    /// it did.
+    func refusesLease(
+        _ entry: PushMessage.Entry, _ qos: QoS, _ membership: GroupMembership,
+        _ session: SessionHandle
+    ) -> Bool {
+        let isUnlogged = entry.sequence == 0
+        guard sendBuffer.versions.active >= .isolation,
+            isUnlogged ? !entry.flags.isRedelivery : !membership.held.contains(entry.sequence)
+        else { return false }
+        return entry.record.withUnsafeBytes { record in
+            let message = Message(record: record, tenant: session.pointee.tenant)
+            if mayRead(message, qos, membership, session) { return false }
+            if isUnlogged {
+                // The inbox must know of the restriction before it chooses a member again.
+                grantGroupCredit(membership, session)
+                returnUnlogged(record, membership.group.clientID)
+            } else {
+                membership.restriction.refuse(entry.sequence)
+                groupAcknowledgements.mark(membership)
+            }
+            return true
+        }
+    }
+
+    /// Returns an entry of a persistent member's own queue to the ordered group that it came from,
+    /// if the member may not read it. Returns whether it did.
+    func returnIfDenied(
+        _ message: inout Message, _ entry: PushMessage.Entry, mark: UInt32, _ session: SessionHandle
+    ) -> Bool {
+        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
+        guard session.pointee.flags.contains(.checksDelivery),
+            !entry.flags.isRedelivery || qos == .atLeastOnce, !groupReturns.isOverLimit,
+            let membership = session.pointee.cold?.share?.membership(mark: mark),
+            !mayRead(message, qos, membership, session)
+        else { return false }
+        if entry.sequence == 0 {
+            grantGroupCredit(membership, session)
+            entry.record.withUnsafeBytes { returnUnlogged($0, membership.group.clientID) }
+        } else {
+            returnToGroup(GroupReturn(group: membership.group, record: message.record()))
+        }
+        return true
+    }
+}
