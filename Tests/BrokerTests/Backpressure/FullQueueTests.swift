@@ -121,7 +121,7 @@ struct FullQueueTests {
         let publisher = rig.connect("publisher")
         let padding = String(repeating: "x", count: 50_000)
         let codes = (0..<25).map { rig.publish(publisher, "large", "\($0)" + padding) }
-        #expect(codes.prefix(15).allSatisfy { $0 == "0x0" })
+        #expect(codes.prefix(13).allSatisfy { $0 == "0x0" })
         #expect(codes.suffix(5).allSatisfy { $0 == "0x97" })
         #expect(rig.drops(.queueBudget) == codes.count { $0 == "0x97" })
         #expect(rig.publish(publisher, "small", padding) == "0x0")
@@ -132,10 +132,10 @@ struct FullQueueTests {
         var limits = NodeLimits()
         limits.diskReserve = 1 << 30
         let load = NodeLoad()
-        let caps = [40, 2, 1].map { (free: UInt64) in
+        let caps = [41, 6, 1].map { (free: UInt64) in
             load.recordDiskSpace(Directory.Space(available: free << 30, total: 100 << 30))
-            return load.backlogBytesMax(limits)
+            return BacklogAllowance(used: 0, quota: 0, load.queueSpace(limits)).queueBytesMax
         }
-        #expect(caps == [156 << 30, 4 << 30, 0])
+        #expect(caps == [128 << 30, 16 << 30, 64 << 20])
     }
 }

@@ -18,9 +18,11 @@ extension Worker {
     /// The insert terms for a message that no publisher waits for, such as a replayed retained
     /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
-        InsertTerms(
+        let allowance = tenants.backlogAllowance(tenant, nodeLoad.queueSpace(limits))
+        return InsertTerms(
             limits: tenants.queuePolicy(tenant).storedLimits,
-            backlogBytesMax: nodeLoad.backlogBytesMax(limits))
+            backlogBytesMax: allowance.queueBytesMax,
+            tenantLevel: allowance.level(in: sendBuffer.versions.active))
     }
 
     /// The insert terms for a published message.
@@ -84,8 +86,12 @@ extension Worker {
     func queryProgress(
         _ name: SessionName, timeout: ProgressQuery.Timeout? = nil, _ operation: Operation
     ) -> Bool {
+        let tenant = name.tenant.withRawSpan { TenantName(bytes: $0) }
+        let allowance = tenants.backlogAllowance(
+            tenant.flatMap { tenants.slot(of: $0) }, nodeLoad.queueSpace(limits))
         let query = ProgressQuery(
-            session: name, backlogBytesMax: nodeLoad.backlogBytesMax(limits), timeout: timeout)
+            session: name, backlogBytesMax: allowance.queueBytesMax,
+            tenantLevel: allowance.level(in: sendBuffer.versions.active), timeout: timeout)
         return sendQuery(
             .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }

@@ -110,8 +110,17 @@ package final class NodeLoad: Sendable {
 
     // MARK: Queued messages
 
-    /// A queue may hold this many times the remaining room.
-    private static let backlogFactor = 4
+    /// The space for queued messages, in bytes. `BacklogAllowance` divides it.
+    package struct QueueSpace {
+        package let budget: Int
+        /// The unused budget or the free disk space above the reserve, whichever is smaller.
+        package let left: Int
+
+        package init(budget: Int, left: Int) {
+            self.budget = budget
+            self.left = max(left, 0)
+        }
+    }
 
     /// Records a measurement of the data disk.
     package func recordDiskSpace(_ space: Directory.Space) {
@@ -131,19 +140,16 @@ package final class NodeLoad: Sendable {
         }
     }
 
-    /// The size in bytes up to which a backlog may still grow.
-    ///
-    /// It is proportional to the room left in the budget and above the disk's reserve. As room runs
-    /// out, the largest backlogs stop growing first, and their sum stays below the budget.
-    package func backlogBytesMax(_ limits: NodeLimits) -> UInt64 {
+    package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
         let disk = Int(clamping: cells.load(Cell.diskTotal.rawValue))
         let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
         let queued = max(Int(truncatingIfNeeded: cells.load(Cell.queuedBytes.rawValue)), 0)
-        var room = (limits.queuedBytesMax ?? automatic) - queued
+        let budget = limits.queuedBytesMax ?? automatic
+        var room = budget - queued
         if disk > 0 {
             room = min(room, Int(clamping: cells.load(Cell.diskFree.rawValue)) - limits.diskReserve)
         }
-        return UInt64(min(max(room, 0), .max / Self.backlogFactor) * Self.backlogFactor)
+        return QueueSpace(budget: budget, left: room)
     }
 
     // MARK: Memory

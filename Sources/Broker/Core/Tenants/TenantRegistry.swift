@@ -136,6 +136,15 @@ struct TenantRegistry: ~Copyable {
         return limit > 0 && record.pointee.account.used(resource) >= limit
     }
 
+    /// How far the tenant's queues may grow. A tenant without a slot counts as having no usage.
+    func backlogAllowance(_ slot: TenantSlot?, _ space: NodeLoad.QueueSpace) -> BacklogAllowance {
+        guard let slot else { return BacklogAllowance(used: 0, quota: 0, space) }
+        let record = cache[slot]
+        return BacklogAllowance(
+            used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
+            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space)
+    }
+
     /// Whether an embedding program has installed a throttler.
     var hasThrottler: Bool { gate.isGuarded }
 

@@ -150,10 +150,12 @@ package enum InboxLimits {
     /// How far a queue may exceed its limits with messages whose acknowledgements are delayed.
     package static let headroomMessages: UInt64 = 1 << 20
     package static let headroomBytes: UInt64 = 256 << 20
-    /// A queue may always hold this many bytes, regardless of the node's budget for queued bytes.
-    /// There is one value for offline and one for connected subscribers.
+    /// A queue may hold this many bytes as long as its tenant is within its limit, however little
+    /// space is left. There is one value for offline and one for connected subscribers.
     package static let budgetFreeBytesOffline: UInt64 = 64 << 10
     package static let budgetFreeBytesConnected: UInt64 = 16 << 20
+    /// The same for a connected subscriber while its tenant is at its limit.
+    package static let budgetFreeBytesAtLimit: UInt64 = 64 << 10
 
     /// The threshold above which a queue with this limit is nearly full.
     package static func nearlyFull(_ limit: UInt64) -> UInt64 { limit - limit / 4 }

@@ -7,8 +7,9 @@ import Base
 /// They are applied with each queue's stored limits and never start paging.
 package struct InsertTerms: Equatable, Sendable {
     package var limits: QueueLimits
-    /// A queue that holds more bytes is over the node's budget for queued bytes.
+    /// A queue that holds more bytes is over its share of the tenant's space for queued bytes.
     package var backlogBytesMax: UInt64
+    package var tenantLevel: TenantStorageLevel
     /// The publisher waits for the outcome, so it can be slowed.
     package var isAwaited: Bool
     /// If the queue of an offline subscriber is full, the publisher is made to wait instead of
@@ -16,20 +17,23 @@ package struct InsertTerms: Equatable, Sendable {
     package var holdsWhenFull: Bool
 
     package init(
-        limits: QueueLimits, backlogBytesMax: UInt64 = .max, isAwaited: Bool = false,
+        limits: QueueLimits, backlogBytesMax: UInt64 = .max,
+        tenantLevel: TenantStorageLevel = .withinLimit, isAwaited: Bool = false,
         holdsWhenFull: Bool = false
     ) {
         self.limits = limits
         self.backlogBytesMax = backlogBytesMax
+        self.tenantLevel = tenantLevel
         self.isAwaited = isAwaited
         self.holdsWhenFull = holdsWhenFull
     }
 
-    /// limits 9 bytes | backlog bytes max u64 | flags u8 (1 awaited, 2 holds when full)
+    /// limits 9 bytes | backlog bytes max u64 | flags u8 (1 awaited, 2 holds when full, bits 2 and
+    /// 3 the tenant's level)
     func encode(into writer: inout ByteWriter) {
         limits.encode(into: &writer)
         writer.append(bigEndian: backlogBytesMax)
-        writer.append((isAwaited ? 1 : 0) | (holdsWhenFull ? 2 : 0))
+        writer.append((isAwaited ? 1 : 0) | (holdsWhenFull ? 2 : 0) | tenantLevel.rawValue << 2)
     }
 
     init(_ fields: inout FieldReader) {
@@ -38,5 +42,6 @@ package struct InsertTerms: Equatable, Sendable {
         let flags = fields.u8()
         isAwaited = flags & 1 != 0
         holdsWhenFull = flags & 2 != 0
+        tenantLevel = TenantStorageLevel(bits: flags >> 2)
     }
 }

@@ -17,19 +17,24 @@ package struct ProgressQuery: Equatable, Sendable {
     package var session: SessionName
     /// See `InsertTerms.backlogBytesMax`.
     package var backlogBytesMax: UInt64
+    package var tenantLevel: TenantStorageLevel
     /// If set, the leader disconnects that subscriber unless it has reached the target by now.
     package var timeout: Timeout?
 
-    package init(session: SessionName, backlogBytesMax: UInt64 = .max, timeout: Timeout? = nil) {
+    package init(
+        session: SessionName, backlogBytesMax: UInt64 = .max,
+        tenantLevel: TenantStorageLevel = .withinLimit, timeout: Timeout? = nil
+    ) {
         self.session = session
         self.backlogBytesMax = backlogBytesMax
+        self.tenantLevel = tenantLevel
         self.timeout = timeout
     }
 
     func encode(into writer: inout ByteWriter) {
         session.encode(into: &writer)
         writer.append(bigEndian: backlogBytesMax)
-        writer.append(timeout == nil ? 0 : 1)
+        writer.append((timeout == nil ? 0 : 1) | tenantLevel.rawValue << 1)
         guard let timeout else { return }
         writer.append(bigEndian: timeout.ownerEpoch.rawValue)
         writer.append(bigEndian: timeout.target)
@@ -38,7 +43,9 @@ package struct ProgressQuery: Equatable, Sendable {
     init(_ fields: inout FieldReader) {
         session = SessionName(&fields)
         backlogBytesMax = fields.u64()
-        if fields.flag() {
+        let flags = fields.u8()
+        tenantLevel = TenantStorageLevel(bits: flags >> 1)
+        if flags & 1 != 0 {
             timeout = Timeout(ownerEpoch: OwnerEpoch(fields.u64()), target: fields.u64())
         }
     }

@@ -16,6 +16,8 @@ extension InboxMachine {
         var bytes: UInt64
         /// A queue that already holds more bytes accepts nothing.
         var budgetBytes: UInt64
+        /// Whether the tenant has no space even for a first message, unless it can be delayed.
+        var isClosed: Bool
 
         func isNearlyFull(_ queue: SessionQueue) -> Bool {
             queue.reliableMessages > InboxLimits.nearlyFull(messages)
@@ -30,19 +32,29 @@ extension InboxMachine {
             messages += InboxLimits.headroomMessages
             bytes += InboxLimits.headroomBytes
             budgetBytes += InboxLimits.headroomBytes
+            isClosed = false
         }
     }
 
-    private func capacity(_ index: Int32, backlogBytesMax: UInt64?) -> Capacity {
+    private func capacity(
+        _ index: Int32, backlogBytesMax: UInt64?, _ level: TenantStorageLevel? = nil
+    ) -> Capacity {
         let limits = sessions[index].pointee.limits
         let unlimited = UInt64(Int64.max)
+        let isConnected = sessions[index].pointee.hasConnectedSubscriber
+        let isWithinLimit = level ?? .withinLimit == .withinLimit
         let budgetFree =
-            sessions[index].pointee.hasConnectedSubscriber
-            ? InboxLimits.budgetFreeBytesConnected : InboxLimits.budgetFreeBytesOffline
+            switch (isWithinLimit, isConnected) {
+            case (true, true): InboxLimits.budgetFreeBytesConnected
+            case (true, false): InboxLimits.budgetFreeBytesOffline
+            case (false, true): InboxLimits.budgetFreeBytesAtLimit
+            case (false, false): UInt64(0)
+            }
         return Capacity(
             messages: limits.messagesMax == 0 ? UInt64(UInt32.max / 2) : UInt64(limits.messagesMax),
             bytes: limits.bytesMax == 0 ? unlimited : limits.bytesMax,
-            budgetBytes: max(min(backlogBytesMax ?? unlimited, unlimited), budgetFree))
+            budgetBytes: max(min(backlogBytesMax ?? unlimited, unlimited), budgetFree),
+            isClosed: !isWithinLimit && !isConnected)
     }
 
     /// Updates a queue's limits to those carried by a message.
@@ -68,8 +80,12 @@ extension InboxMachine {
         _ index: Int32, _ options: DeliveryOptions, _ size: UInt32, _ terms: InsertTerms?,
         _ droppedOldest: inout Int, _ output: MachineOutput
     ) -> InsertOutcome? {
-        var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax)
+        var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
         if canDelay(index, options, terms) { capacity.addHeadroom() }
+        // A group's message that moves into a member's queue frees its space in the group's.
+        if capacity.isClosed || terms?.tenantLevel == .beyondLimit && !options.sparesOthers {
+            return .droppedOverBudget
+        }
         guard let queue = sessions[index].pointee.queue else {
             return UInt64(size) > capacity.bytes ? .droppedFullBytes : nil
         }
@@ -134,7 +150,7 @@ extension InboxMachine {
         _ index: Int32, _ queue: SessionQueue, _ options: DeliveryOptions, _ terms: InsertTerms?
     ) -> Bool {
         guard canDelay(index, options, terms) else { return false }
-        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax)
+        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
         guard sessions[index].pointee.hasConnectedSubscriber else {
             return capacity.isExceeded(queue)
         }
@@ -197,7 +213,7 @@ extension InboxMachine {
         progress.oldestSequence = queue.oldestSequence ?? .max
         progress.newestSequence = session.pointee.nextSequence - 1
         progress.consumed = progress.newestSequence - UInt64(queue.messages)
-        let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax)
+        let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax, query.tenantLevel)
         guard session.pointee.hasConnectedSubscriber else {
             if capacity.isExceeded(queue) { progress.state = .full }
             return

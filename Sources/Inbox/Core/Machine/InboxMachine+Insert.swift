@@ -95,7 +95,8 @@ extension InboxMachine {
     private func begin(
         _ fields: inout FieldReader, _ ordinal: Int, _ position: ApplyPosition
     ) -> Insertion {
-        let head = InsertMessageHead(&fields)
+        var head = InsertMessageHead(&fields)
+        if position.version < .isolation { head.terms?.tenantLevel = .withinLimit }
         let expiresAt =
             head.expirySeconds.map { time.advanced(bySeconds: UInt64($0)).milliseconds } ?? 0
         return Insertion(

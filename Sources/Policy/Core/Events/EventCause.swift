@@ -72,8 +72,9 @@ extension DropReason {
         case .diskFull: EventCause("free disk space is below the reserve", "limits.diskReserve")
         case .queueBudget:
             EventCause(
-                "space for queued messages is low, and this backlog is among the largest",
-                "limits.queuedBytes", "limits.diskReserve")
+                "space for queued messages is low, and this backlog or its tenant is among the "
+                    + "largest",
+                "limits.queuedBytes", "limits.diskReserve", "TotalPersistentSessionSpaceBytes")
         }
     }
 }

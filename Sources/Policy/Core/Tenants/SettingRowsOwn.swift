@@ -70,8 +70,9 @@ let apusSettingRows: [SettingRow] = [
     SettingRow(
         113, "TotalPersistentSessionSpaceBytes",
         .number(\.totalPersistentSessionSpaceBytes, 0...Int.max, unlimited: 0),
-        .bytes, .nextConnect,
-        "Maximum storage used by the tenant's persistent sessions."),
+        .bytes, .nextPacket,
+        "Maximum storage used by the tenant's persistent sessions and shared groups. Near it, the "
+            + "largest queues refuse messages first. At it, new persistent sessions are refused."),
     SettingRow(
         114, "TotalTransientSubscriptions",
         .number(\.totalTransientSubscriptions, 0...Int.max, unlimited: 0),

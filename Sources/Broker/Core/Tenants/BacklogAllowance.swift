@@ -1,0 +1,46 @@
+import Base
+import Inbox
+
+/// How far a tenant's queues may still grow. Space is divided in two steps by the same rule: a
+/// consumer may hold `factor` times the space that is left, so the largest stop growing first.
+///
+/// ```
+///   node's budget --> tenants, each limited by its quota --> the tenant's queues
+/// ```
+/// One tenant alone thus gets four fifths of the budget, and one queue four fifths of that. The
+/// usage is that of applied commands, so the messages in flight can exceed the allowance.
+package struct BacklogAllowance: Equatable {
+    private static let factor = 4
+    /// A tenant that holds this many times the node's remaining space is beyond its limit. The gap
+    /// to `factor` lets its connected subscribers continue while other tenants grow.
+    private static let refusalFactor = 32
+    /// A tenant may always use this fraction of the budget, up to this many bytes.
+    private static let guaranteedDivisor = 32
+    private static let guaranteedBytesMax = 16 << 20
+
+    /// The size up to which one of the tenant's queues may grow.
+    package let queueBytesMax: UInt64
+    package let level: TenantStorageLevel
+
+    /// `used` is the tenant's stored bytes. A `quota` of 0 is unlimited.
+    package init(used: Int, quota: Int, _ space: NodeLoad.QueueSpace) {
+        let left = min(space.left, .max / Self.refusalFactor)
+        let guaranteed = min(space.budget / Self.guaranteedDivisor, Self.guaranteedBytesMax)
+        // What the tenant adds also reduces what is left.
+        var room = max((Self.factor * left - used) / (Self.factor + 1), guaranteed - used)
+        if quota > 0 { room = min(room, quota - used) }
+        queueBytesMax = UInt64(max(room, 0) * Self.factor)
+        guard room <= 0 else {
+            level = .withinLimit
+            return
+        }
+        let exceedsQuota = quota > 0 && used - quota >= quota / 4
+        let exceedsShare = used >= max(Self.refusalFactor * left, guaranteed + guaranteed / 4)
+        level = exceedsQuota || exceedsShare ? .beyondLimit : .atLimit
+    }
+
+    /// The level that a command or query may carry in this cluster version.
+    func level(in version: ClusterVersion) -> TenantStorageLevel {
+        version >= .isolation ? level : .withinLimit
+    }
+}
