@@ -53,6 +53,22 @@ struct ThreadTests {
         pool.stop()
     }
 
+    @Test("a fair queue serves nested groups in rotation, and displaces from the largest")
+    func fairQueue() {
+        let queue = FairQueue<String>()
+        for name in ["a1", "a2", "a3", "a4"] { queue.append(name, to: ["acme", "a"]) }
+        queue.append("b1", to: ["acme", "b"])
+        for name in ["z1", "z2"] { queue.append(name, to: ["zeta", "z"]) }
+        #expect(queue.displace(for: ["acme", "a"]) == nil)
+        #expect(queue.displace(for: ["acme", "b"]) == "a4")
+        #expect(queue.displace(for: ["zeta", "z"]) == "a3")
+        #expect(queue.displace(for: ["zeta", "z"]) == nil && queue.count == 5)
+        #expect(Array(AnyIterator(queue.next)) == ["a1", "z1", "b1", "z2", "a2"])
+        for name in ["a", "b"] { queue.append(name, to: ["acme", name]) }
+        #expect(queue.displace(for: ["zeta", "z"]) != nil)
+        #expect(queue.next() != nil && queue.next() == nil && queue.count == 0)
+    }
+
     @Test("a guarded value loses no concurrent update")
     func guarded() {
         let value = Guarded(0)

@@ -68,7 +68,7 @@ struct AuthenticationTests {
         // The password is cached now, so the response is immediate and does not need the pool.
         pool.stop()
         #expect(ask(authenticator, "alice", "secret") == .accepted("alice"))
-        #expect(ask(authenticator, "alice", "wrong") == .refused(0x89))
+        #expect(ask(authenticator, "alice", "untried") == .refused(0x89))
         authenticator.reload(PasswordTable(), rule: TenantRule())
         #expect(ask(authenticator, "alice", "secret") == .refused(0x89))
     }

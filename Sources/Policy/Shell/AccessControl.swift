@@ -65,7 +65,6 @@ package final class AccessControl: Authenticator, Authoriser {
     /// This node's view of the replicated configuration.
     package let store: ConfigurationStore
     private let parts: Guarded<Parts>
-    private let pool: BlockingPool
     /// The thread on which `store` parses rules and tenant settings.
     private let parser: BlockingPool
     /// Shared across reloads, because it caches verified passwords.
@@ -85,14 +84,15 @@ package final class AccessControl: Authenticator, Authoriser {
         let authentication = configuration.authentication
         loadExternal = external
         let files = try Files(configuration, loadExternal)
-        pool = BlockingPool(
-            threadCount: authentication.hashThreads, queueLimit: authentication.hashQueue)
-        passwords = PasswordAuthenticator(
-            files.passwords, pool: pool, rule: configuration.tenancy.rule, random: random)
         tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
         parser = BlockingPool(threadCount: 1, queueLimit: 1)
         store = ConfigurationStore(tenants: tenants, helper: parser)
         store.admitsUsers = authentication.order.contains(.store)
+        let pool = BlockingPool(
+            threadCount: authentication.hashThreads, queueLimit: authentication.hashQueue)
+        passwords = PasswordAuthenticator(
+            files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
+            wallTime: wallTime, random: random)
         parts = Guarded(Parts(configuration, files, passwords, store))
         published.publish(0, 1)
     }
@@ -135,7 +135,7 @@ package final class AccessControl: Authenticator, Authoriser {
 
     /// Stops the threads that verify passwords and parse stored rules.
     package func stop() {
-        pool.stop()
+        passwords.stop()
         parser.stop()
     }
 

@@ -10,6 +10,8 @@ package struct PasswordTable: Equatable, Sendable {
 
     package private(set) var entries: [String: PasswordEntry] = [:]
     package private(set) var warnings = FileWarnings()
+    /// The tenants that the login names begin with.
+    private(set) var tenants: Set<TenantName> = []
     /// The entries in file order, for `decoy`.
     private var ordered: [PasswordEntry] = []
 
@@ -27,6 +29,9 @@ package struct PasswordTable: Equatable, Sendable {
                 throw line.error("is a second entry for \(user.excerpt)", "remove one of the two")
             }
             ordered.append(entry)
+            if let slash = user.firstIndex(of: "/"), let tenant = TenantName(user[..<slash]) {
+                tenants.insert(tenant)
+            }
             if entry.isWeak { weak.append((line, user)) }
         }
         if let (line, user) = weak.first {

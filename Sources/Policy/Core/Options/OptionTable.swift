@@ -150,8 +150,8 @@ package enum OptionTable {
             "Number of threads that verify password hashes."),
         .integer(
             "authentication.hashQueue", \.authentication.hashQueue, 1...1_000_000, .restart,
-            "Maximum number of passwords waiting for verification. Further clients get Server "
-                + "busy."),
+            "Maximum number of passwords waiting for verification. Beyond it, clients of the "
+                + "tenant and address with the most waiting get Server busy."),
     ]
 
     private static let authorisationRows: [OptionRow<Configuration>] = [

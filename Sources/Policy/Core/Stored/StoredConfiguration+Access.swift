@@ -54,6 +54,11 @@ extension StoredConfiguration {
             .reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
     }
 
+    func hasUsers(in tenant: TenantName) -> Bool {
+        let start = StoredKey.user("", in: tenant).bytes
+        return self[.user].first(from: start)?.key.starts(with: start) ?? false
+    }
+
     /// The entry to verify in place of an unknown user's: see `PasswordTable.decoy`.
     func decoy(_ number: UInt64) -> PasswordEntry? {
         self[.user].sample(number).flatMap { Versioned<StoredUser>($0)?.record.password }

@@ -2,13 +2,19 @@ import Base
 
 /// Checks user names and passwords against a password file, or against other `Users`.
 ///
-/// Hashing runs on a bounded thread pool. If its queue is full, the client gets "server busy". A
-/// verified password is cached as an HMAC, so during a reconnect storm each client costs a few
-/// microseconds instead of a password hash. The HMAC also covers the user's entry, so a change to
-/// the entry invalidates the cached value.
+/// Hashing runs on a bounded thread pool, which serves tenants, their addresses and the user names
+/// of an address in rotation. If its queue is full, a client of the largest group gets "server
+/// busy". Nothing is hashed for a connection that has closed.
+///
+/// A verified password is cached as an HMAC, so during a reconnect storm each client costs a few
+/// microseconds instead of a password hash. So is a wrong one, for devices that keep retrying it.
+/// The HMAC also covers the user's entry, so a change to the entry invalidates the cached value.
 package final class PasswordAuthenticator: Authenticator {
-    /// The maximum number of cached passwords. When the cache is full, it is cleared and refills.
+    /// The maximum numbers of cached correct and wrong passwords.
     package static let cachedPasswordsMax = 262_144
+    package static let cachedFailuresMax = 65_536
+    /// How long a wrong password is cached. A hash can also fail for lack of memory.
+    package static let failureMilliseconds: UInt64 = 60_000
 
     /// Where a login looks its user up.
     struct Users: Sendable {
@@ -27,14 +33,42 @@ package final class PasswordAuthenticator: Authenticator {
         var table: PasswordTable
         var rule: TenantRule
         /// The HMAC of each user's entry and verified password.
-        var cached: [String: [UInt8]] = [:]
+        var cached = TenantDividedCache<String, [UInt8]>(
+            countMax: PasswordAuthenticator.cachedPasswordsMax)
+        /// When each `Attempt.failureKey` was found to be wrong.
+        var failures = TenantDividedCache<[UInt8], WallTime>(
+            countMax: PasswordAuthenticator.cachedFailuresMax)
     }
 
+    /// One login with a password.
+    private struct Attempt: Sendable {
+        let user: String
+        let password: [UInt8]
+        let found: (entry: PasswordEntry, principal: Principal)?
+        let users: Users
+        let proof: [UInt8]
+        /// Covers the address too, so that nobody learns which passwords others have tried.
+        let failureKey: [UInt8]
+        /// Nil for all tenants without users, because a client can invent any number of those.
+        let tenant: TenantName?
+
+        var refusal: AuthenticationResult {
+            let text = found == nil ? "unknown user" : "wrong password"
+            return .refused(.badUserOrPassword(text).naming(option: users.option))
+        }
+    }
+
+    private static let busy = AuthenticationResult.refused(
+        .serverBusy("too many passwords are being checked"))
+
     private let contents: Guarded<Contents>
-    private let pool: BlockingPool
+    private let pool: FairPool
+    /// Tells which tenants have stored users.
+    private let store: ConfigurationStore?
     /// A secret of this process, which makes the cached values useless outside it.
     private let key: [UInt8]
 
+    private let wallTime: @Sendable () -> WallTime
     private let random: @Sendable (Int) -> [UInt8]
 
     package let methods = [ScramMachine.method]
@@ -42,13 +76,19 @@ package final class PasswordAuthenticator: Authenticator {
     /// `random` returns the requested number of unpredictable bytes.
     package init(
         _ table: PasswordTable, pool: BlockingPool, rule: TenantRule,
+        store: ConfigurationStore? = nil, wallTime: @escaping @Sendable () -> WallTime = { .zero },
         random: @escaping @Sendable (Int) -> [UInt8]
     ) {
         contents = Guarded(Contents(table: table, rule: rule))
-        self.pool = pool
+        self.pool = FairPool(pool)
+        self.store = store
+        self.wallTime = wallTime
         self.random = random
         key = random(32)
     }
+
+    /// Stops the threads. Logins that wait for one get no result.
+    func stop() { pool.stop() }
 
     /// Installs a reloaded table and the tenant rule that goes with it.
     package func reload(_ table: PasswordTable, rule: TenantRule) {
@@ -106,48 +146,90 @@ package final class PasswordAuthenticator: Authenticator {
         let password = request.password ?? []
         let found = users.find(user, request)
         if found == nil, passesUnknown { return .notMine }
-        if let found, let cached = contents.withLock({ $0.cached[Self.cacheKey(found.principal)] }),
-            ConstantTime.equals(cached, proof(user, password, found.entry))
-        {
-            return .accepted(found.principal)
+        let proof = proof(user, password, found?.entry)
+        if let found, isCached(proof, found.principal) { return .accepted(found.principal) }
+        let address = Self.group(of: request.address)
+        let attempt = Attempt(
+            user: user, password: password, found: found, users: users, proof: proof,
+            failureKey: Digest.sha256(proof + Array(address.utf8)),
+            tenant: tenantWithUsers(of: user, request))
+        if hasFailed(attempt) { return attempt.refusal }
+        // The groups do not depend on whether the user exists, so the wait does not reveal that.
+        let path = [attempt.tenant?.text ?? "", address, user]
+        let cancellation = request.cancellation
+        let isQueued = pool.submit(for: path) { [self] isDisplaced in
+            if isDisplaced { return completion(Self.busy) }
+            let isClosed = cancellation?.isCancelled == true
+            completion(isClosed ? .refused(.unavailable("the client has left")) : verify(attempt))
         }
-        let submitted = pool.submit { [self] in completion(verify(user, password, found, users)) }
-        return submitted ? nil : .refused(.serverBusy("too many passwords are being checked"))
+        return isQueued ? nil : Self.busy
     }
 
-    /// One login name may stand for different stored users on the listeners of different tenants.
+    /// One IPv6 host may use a whole /64.
+    private static func group(of address: IPAddress?) -> String {
+        address.map { $0.isV4 ? $0 : IPAddress(high: $0.high, low: 0) }?.description ?? ""
+    }
+
+    /// The tenant of a login, unless only the user name claims it and it has no users.
+    private func tenantWithUsers(of user: String, _ request: AuthenticationRequest) -> TenantName? {
+        let rule = contents.withLock { $0.rule }
+        let tenant = rule.principal(user, request).tenant
+        let hasUsers =
+            tenant == rule.principal("", request).tenant
+            || contents.withLock { $0.table.tenants.contains(tenant) }
+            || store?.snapshot.hasUsers(in: tenant) == true
+        return hasUsers ? tenant : nil
+    }
+
+    private func isCached(_ proof: [UInt8], _ principal: Principal) -> Bool {
+        let key = Self.cacheKey(principal)
+        let cached = contents.withLock { $0.cached.value(for: key, of: principal.tenant) }
+        return cached.map { ConstantTime.equals($0, proof) } ?? false
+    }
+
+    /// Unknown users are cached like wrong passwords, so a fast refusal does not tell them apart.
+    private func hasFailed(_ attempt: Attempt) -> Bool {
+        let time = contents.withLock {
+            $0.failures.value(for: attempt.failureKey, of: attempt.tenant)
+        }
+        // If the clock was set back, the difference wraps around and the entry has expired.
+        return time.map { wallTime().milliseconds &- $0.milliseconds < Self.failureMilliseconds }
+            ?? false
+    }
+
+    /// One login name may stand for a stored user and for a user of the file.
     private static func cacheKey(_ principal: Principal) -> String {
         let name = principal.login?.name ?? principal.user
         guard case .storedPassword? = principal.login?.method else { return name }
-        return principal.tenant.text + ":" + name
+        return ":" + name
     }
 
-    private func proof(_ user: String, _ password: [UInt8], _ entry: PasswordEntry) -> [UInt8] {
-        KeyedDigest.hmacSHA256(
-            key: key, Array(entry.text.utf8) + [0] + Array(user.utf8) + [0] + password)
+    private func proof(_ user: String, _ password: [UInt8], _ entry: PasswordEntry?) -> [UInt8] {
+        let text = Array((entry?.text ?? "").utf8)
+        return KeyedDigest.hmacSHA256(key: key, text + [0] + Array(user.utf8) + [0] + password)
     }
 
-    private func verify(
-        _ user: String, _ password: [UInt8], _ found: (entry: PasswordEntry, principal: Principal)?,
-        _ users: Users
-    ) -> AuthenticationResult {
-        guard let (entry, principal) = found else {
+    private func verify(_ attempt: Attempt) -> AuthenticationResult {
+        // An equal attempt may have been verified while this one waited.
+        if hasFailed(attempt) { return attempt.refusal }
+        if let (entry, principal) = attempt.found {
+            if isCached(attempt.proof, principal) || entry.verify(attempt.password) {
+                let key = Self.cacheKey(principal)
+                contents.withLock {
+                    $0.cached.insert(attempt.proof, for: key, of: principal.tenant)
+                }
+                return .accepted(principal)
+            }
+        } else {
             // Take as long as for a wrong password, so that timing does not reveal which users
             // exist.
-            let number = KeyedDigest.hmacSHA256(key: key, [0] + Array(user.utf8))
+            let number = KeyedDigest.hmacSHA256(key: key, [0] + Array(attempt.user.utf8))
                 .reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-            _ = (users.decoy(number) ?? fileUsers.decoy(number))?.verify(password)
-            return .refused(.badUserOrPassword("unknown user").naming(option: users.option))
+            _ = (attempt.users.decoy(number) ?? fileUsers.decoy(number))?.verify(attempt.password)
         }
-        guard entry.verify(password) else {
-            return .refused(.badUserOrPassword("wrong password").naming(option: users.option))
-        }
-        let proof = self.proof(user, password, entry)
-        contents.withLock { contents in
-            if contents.cached.count >= Self.cachedPasswordsMax { contents.cached = [:] }
-            contents.cached[Self.cacheKey(principal)] = proof
-        }
-        return .accepted(principal)
+        let now = wallTime()
+        contents.withLock { $0.failures.insert(now, for: attempt.failureKey, of: attempt.tenant) }
+        return attempt.refusal
     }
 
     private func beginScram(
