@@ -27,6 +27,14 @@ package struct AccessRule: Equatable, Sendable {
             }
         }
 
+        /// Equal only for patterns with the same spelling.
+        var bytes: [UInt8] {
+            switch self {
+            case .exact(let text): [0] + text.utf8
+            case .prefix(let text): [1] + text.utf8
+            }
+        }
+
         /// Whether the pattern may include a tenant, as in `acme/bob` or `acme/*`.
         var hasSlash: Bool {
             switch self {
@@ -95,14 +103,18 @@ package struct AccessRule: Equatable, Sendable {
         return !isAllowing || leadingName.utf8.first != UInt8(ascii: "$")
     }
 
-    /// The user name, if the rule applies to exactly one user. `AccessTable` indexes rules by it.
-    var onlyUser: String? { Self.onlyName(users) }
+    /// The conditions on users, clients and tenants, in this order.
+    var namePatterns: [[NamePattern]] { [users, clients, tenants] }
 
-    /// The client ID, if the rule applies to exactly one client.
-    var onlyClient: String? { Self.onlyName(clients) }
+    var conditionCount: Int { users.count + clients.count + tenants.count + networks.count }
 
-    private static func onlyName(_ patterns: [NamePattern]) -> String? {
-        if patterns.count == 1, case .exact(let name) = patterns[0] { name } else { nil }
+    /// A measure of the rule's memory and of the time to evaluate it; 2 for a simple rule.
+    var size: Int { filters.reduce(1 + conditionCount / 4) { $0 + 1 + $1.bytes.count / 64 } }
+
+    /// Bit `qos` is set if the rule applies to ordinary publishes, and bit `3 + qos` if it applies
+    /// to retained ones.
+    var publishKinds: UInt8 {
+        (retain == true ? 0 : qosMask) | (retain == false ? 0 : qosMask << 3)
     }
 
     /// This subscribe rule, adapted for checking deliveries. A client that may subscribe with a

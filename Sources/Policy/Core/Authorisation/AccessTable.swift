@@ -4,17 +4,15 @@ import Base
 package struct AccessTable: Equatable, Sendable {
     /// The maximum number of rules in one file.
     package static let rulesMax = 100_000
+    /// Rules up to this total `AccessRule.size` are copied and read in order, which is fastest.
+    private static let unindexedSizeMax = 48
 
-    package private(set) var rules: [AccessRule]
+    package let rules: [AccessRule]
     package var isDefaultAllow: Bool
     package let format: AccessFormat
     package let warnings: FileWarnings
-    /// Indexes of the rules for exactly one user, by user; a file may have thousands of users.
-    private var byUser: [String: [Int]] = [:]
-    /// Indexes of the remaining rules for exactly one client, by client id.
-    private var byClient: [String: [Int]] = [:]
-    /// Indexes of all other rules.
-    private var general: [Int] = []
+    /// Nil for a small table.
+    private let index: RuleIndex?
 
     package init(
         _ rules: [AccessRule], isDefaultAllow: Bool, format: AccessFormat = .apus,
@@ -24,32 +22,56 @@ package struct AccessTable: Equatable, Sendable {
         self.isDefaultAllow = isDefaultAllow
         self.format = format
         self.warnings = warnings
-        for (number, rule) in rules.enumerated() {
-            if let user = rule.onlyUser {
-                byUser[user, default: []].append(number)
-            } else if let client = rule.onlyClient {
-                byClient[client, default: []].append(number)
-            } else {
-                general.append(number)
-            }
-        }
+        let size = rules.reduce(0) { $0 + $1.size }
+        index = size > Self.unindexedSizeMax ? RuleIndex(rules, format: format) : nil
     }
 
-    /// Indexes of the rules that apply to a client, in ascending order. Clients with the same
-    /// indexes have the same permissions.
+    package static func == (left: Self, right: Self) -> Bool {
+        left.rules == right.rules && left.isDefaultAllow == right.isDefaultAllow
+            && left.format == right.format && left.warnings == right.warnings
+    }
+
+    /// The most topic filters, or the equivalent in other work, that one check of any client tests.
+    package var comparisonsMax: Int {
+        index.map { $0.highestCost / PatternTrie.rowCost } ?? Self.unindexedSizeMax
+    }
+
+    /// Identifies the rules that apply to a client. Clients with the same selection have the same
+    /// permissions.
+    package func selection(for client: ClientIdentity) -> [Int] {
+        guard let index else { return numbers(for: client) }
+        return index.groups(
+            for: client, user: format.userName(of: client), qualifiedNames: qualifiedNames(client))
+    }
+
+    package func permissions(selection: [Int]) -> CompiledPermissions {
+        CompiledPermissions(rules(selection: selection), isDefaultAllow: isDefaultAllow, format)
+    }
+
+    func rules(selection: [Int]) -> CompiledPermissions.Rules {
+        guard let index else { return .listed(selection.map { rules[$0] }) }
+        guard selection.reduce(0, { $0 + index.groups[$1].size }) <= Self.unindexedSizeMax else {
+            return .indexed(IndexedRules(index, groups: selection))
+        }
+        return .listed(selection.flatMap { index.numbers[$0] }.sorted().map { rules[$0] })
+    }
+
+    /// Indexes of the rules that apply to a client, in ascending order. Reads every rule.
     package func numbers(for client: ClientIdentity) -> [Int] {
-        let user = format.userName(of: client)
-        let qualified = format == .apus ? client.qualifiedNames : []
-        let own =
-            ([user] + qualified).flatMap { byUser[$0] ?? [] } + (byClient[client.clientID] ?? [])
-        return (own + general).sorted().filter {
+        let (user, qualified) = (format.userName(of: client), qualifiedNames(client))
+        return rules.indices.filter {
             rules[$0].applies(to: client, user: user, qualifiedNames: qualified)
         }
     }
 
+    /// Permissions that read these rules in order, however many they are.
     package func compile(_ numbers: [Int]) -> CompiledPermissions {
         CompiledPermissions(
             numbers.map { rules[$0] }, isDefaultAllow: isDefaultAllow, format: format)
+    }
+
+    private func qualifiedNames(_ client: ClientIdentity) -> [String] {
+        format == .apus ? client.qualifiedNames : []
     }
 
     static func emptyFileWarning(_ path: String) -> PolicyFileError {

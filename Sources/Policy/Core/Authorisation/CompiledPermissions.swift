@@ -6,11 +6,21 @@ import MQTT
 /// Immutable, and shared by all clients to which the same rules apply. The first matching rule
 /// decides. If no rule matches, the file's default applies. A publish is matched against the
 /// filters bytewise, without allocation. Event loops cache a topic's verdict together with its
-/// match result.
+/// match result. Many rules are not copied, but looked up in their table's index.
 public final class CompiledPermissions: Sendable {
+    /// The rules that apply to a client.
+    enum Rules {
+        case listed([AccessRule])
+        case indexed(IndexedRules)
+    }
+
     private let publishRows: AccessRows
     private let receiveRows: AccessRows
     let subscribeRules: [AccessRule]
+    /// If set, the rows and `subscribeRules` are empty.
+    private let indexed: IndexedRules?
+    /// The most work for one check in indexed rules; see `RuleIndex.Group.cost`.
+    package let indexCost: Int
     let isDefaultAllow: Bool
     /// Whether the client may connect. True unless the first `connect` rule denies it.
     package let allowsConnect: Bool
@@ -41,7 +51,13 @@ public final class CompiledPermissions: Sendable {
         disconnectCause: EventCause = deniedByRule
     ) {
         self.init(
-            rules, isDefaultAllow, format, disconnectCause, outer: nil, safeMask: .max,
+            .listed(rules), isDefaultAllow, format, disconnectCause, outer: nil, safeMask: .max,
+            needsCallback: false)
+    }
+
+    convenience init(_ rules: Rules, isDefaultAllow: Bool, _ format: AccessFormat) {
+        self.init(
+            rules, isDefaultAllow, format, Self.deniedByRule, outer: nil, safeMask: .max,
             needsCallback: false)
     }
 
@@ -55,9 +71,9 @@ public final class CompiledPermissions: Sendable {
             AccessIdentity.safeMask(
                 client: $0.client, user: $0.user, tenant: $0.tenant, format: .apus)
         }
-        let rules = grant.map { table in table.numbers(for: client).map { table.rules[$0] } }
+        let rules = grant.map { $0.rules(selection: $0.selection(for: client)) }
         self.init(
-            rules ?? [], grant?.isDefaultAllow ?? true, format,
+            rules ?? .listed([]), grant?.isDefaultAllow ?? true, format,
             outer?.disconnectCause ?? Self.deniedByRule, outer: outer, safeMask: safeMask,
             needsCallback: needsCallback)
     }
@@ -65,15 +81,24 @@ public final class CompiledPermissions: Sendable {
     /// Allows what `rules` allow, if the authorizer allows it too. See `defersToAuthoriser`.
     package convenience init(deferring rules: CompiledPermissions) {
         self.init(
-            [], true, rules.format, rules.disconnectCause, outer: rules, safeMask: .max,
+            .listed([]), true, rules.format, rules.disconnectCause, outer: rules, safeMask: .max,
             needsCallback: true, defersToAuthoriser: true)
     }
 
     private init(
-        _ rules: [AccessRule], _ isDefaultAllow: Bool, _ format: AccessFormat,
+        _ source: Rules, _ isDefaultAllow: Bool, _ format: AccessFormat,
         _ disconnectCause: EventCause, outer: CompiledPermissions?, safeMask: UInt8,
         needsCallback: Bool, defersToAuthoriser: Bool = false
     ) {
+        let rules: [AccessRule]
+        let indexed: IndexedRules?
+        switch source {
+        case .listed(let listed): (rules, indexed) = (listed, nil)
+        case .indexed(let groups): (rules, indexed) = ([], groups)
+        }
+        let denied = indexed?.denied ?? []
+        self.indexed = indexed
+        indexCost = (indexed?.cost ?? 0) + (outer?.indexCost ?? 0)
         self.defersToAuthoriser = defersToAuthoriser
         self.outer = outer
         self.safeMask = safeMask
@@ -87,12 +112,13 @@ public final class CompiledPermissions: Sendable {
         self.isDefaultAllow = isDefaultAllow
         allowsConnect =
             (rules.first { $0.actions.contains(.connect) }?.isAllowing ?? true)
-            && (outer?.allowsConnect ?? true)
+            && (indexed?.allowsConnect ?? true) && (outer?.allowsConnect ?? true)
         allowsEveryPublish =
-            isDefaultAllow && publishRules.allSatisfy(\.isAllowing)
+            isDefaultAllow && publishRules.allSatisfy(\.isAllowing) && !denied.contains(.publish)
             && (outer?.allowsEveryPublish ?? true)
         allowsEveryReceive =
             isDefaultAllow && subscribeRules.allSatisfy(\.isAllowing)
+            && !denied.contains(.subscribe)
             && (outer?.allowsEveryReceive ?? true)
     }
 
@@ -109,10 +135,23 @@ public final class CompiledPermissions: Sendable {
         if allowsEveryPublish { return true }
         let kind = 1 << (qos &+ (retain ? 3 : 0)) as UInt8
         if let outer {
-            return (publishRows.verdict(topic, kind: kind, masked(client)) ?? isDefaultAllow)
+            return
+                (publishRows.verdict(topic, kind: kind, masked(client))
+                ?? allowsUnlistedPublish(topic, kind: kind, masked(client)))
                 && outer.allowsPublish(topic, qos: qos, retain: retain, client)
         }
-        return publishRows.verdict(topic, kind: kind, client) ?? isDefaultAllow
+        return publishRows.verdict(topic, kind: kind, client)
+            ?? allowsUnlistedPublish(topic, kind: kind, client)
+    }
+
+    @inline(never)
+    private func allowsUnlistedPublish(
+        _ topic: RawSpan, kind: UInt8, _ client: borrowing AccessIdentity
+    ) -> Bool {
+        guard let indexed else { return isDefaultAllow }
+        let deniesDollarTopics = format == .apus || outer != nil
+        return indexed.publishVerdict(
+            topic, kind: kind, deniesDollarTopics: deniesDollarTopics, client) ?? isDefaultAllow
     }
 
     /// Returns whether the client may receive a message on this topic. Called for subscriptions
@@ -121,10 +160,21 @@ public final class CompiledPermissions: Sendable {
         _ topic: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool {
         if let outer {
-            return (receiveRows.verdict(topic, kind: 1 << qos, masked(client)) ?? isDefaultAllow)
+            return
+                (receiveRows.verdict(topic, kind: 1 << qos, masked(client))
+                ?? allowsUnlistedReceive(topic, kind: 1 << qos, masked(client)))
                 && outer.allowsReceive(topic, qos: qos, client)
         }
-        return receiveRows.verdict(topic, kind: 1 << qos, client) ?? isDefaultAllow
+        return receiveRows.verdict(topic, kind: 1 << qos, client)
+            ?? allowsUnlistedReceive(topic, kind: 1 << qos, client)
+    }
+
+    @inline(never)
+    private func allowsUnlistedReceive(
+        _ topic: RawSpan, kind: UInt8, _ client: borrowing AccessIdentity
+    ) -> Bool {
+        guard let indexed else { return isDefaultAllow }
+        return indexed.receiveVerdict(topic, kind: kind, client) ?? isDefaultAllow
     }
 
     /// Authorizes a subscription. `filter` excludes the `$share` prefix and the group name.
@@ -150,6 +200,7 @@ public final class CompiledPermissions: Sendable {
 
     /// True if an allowing rule overlaps the filter, and no earlier denying rule covers all of it.
     private func mayDeliver(_ filter: RawSpan, _ client: borrowing AccessIdentity) -> Bool {
+        if let indexed { return indexed.mayDeliver(filter, client) }
         for rule in subscribeRules {
             for pattern in rule.filters {
                 guard let outer = pattern.filter(client, gap: rule.gap) else { continue }
@@ -169,6 +220,10 @@ public final class CompiledPermissions: Sendable {
     private func authorizeWholeFilter(
         _ filter: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
+        if let indexed {
+            return indexed.authorizeWholeFilter(
+                filter, qos: qos, isDefaultAllow: isDefaultAllow, client)
+        }
         var isPartlyDenied = false
         for rule in subscribeRules where rule.concerns(qos: qos) {
             for pattern in rule.filters {
@@ -228,7 +283,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
     private struct Row {
         var offset: Int32
         var count: Int32
-        /// Bit `qos` applies to ordinary publishes, and bit `3 + qos` to retained publishes.
+        /// See `AccessRule.publishKinds`.
         var kinds: UInt8
         var isAllowing: Bool
         /// A leading wildcard matches topics that begin with `$` too.
@@ -246,9 +301,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
         var offset = 0
         var index = 0
         for rule in rules {
-            let kinds =
-                (rule.retain == true ? 0 : rule.qosMask)
-                | (rule.retain == false ? 0 : rule.qosMask << 3)
+            let kinds = rule.publishKinds
             for filter in rule.filters {
                 rows.initializeElement(
                     at: index,

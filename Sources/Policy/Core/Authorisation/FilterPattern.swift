@@ -124,6 +124,7 @@ package struct FilterPattern: Equatable, Sendable {
     package func filter(_ client: borrowing AccessIdentity, gap: Gap) -> [UInt8]? {
         if !hasMark { return bytes }
         var filter: [UInt8] = []
+        filter.reserveCapacity(bytes.count + 64)
         for byte in bytes {
             guard (Self.clientMark...Self.tenantMark).contains(byte) else {
                 filter.append(byte)
@@ -187,6 +188,9 @@ package struct AccessIdentity: ~Copyable {
     }
 
     func isSafe(_ mark: UInt8) -> Bool { safe &>> mark & 1 == 1 }
+
+    /// Whether a name that counts as safe can contain `/`, as in mosquitto's format.
+    var mayHaveSlashes: Bool { safe == .max }
 
     func bytes(_ mark: UInt8) -> UnsafeRawBufferPointer {
         mark == FilterPattern.clientMark

@@ -10,6 +10,8 @@ package enum StoredLimits {
     /// The largest rule set of the cluster, and of one tenant, in bytes.
     package static let clusterRulesBytesMax = 8 << 20
     package static let tenantRulesBytesMax = 1 << 20
+    /// The highest `AccessTable.comparisonsMax` of the rules that a key with a tenant may store.
+    package static let tenantRuleComparisonsMax = 400
     /// The most memory that verifying one stored password hash may take.
     package static let hashMemoryBytesMax = 256 << 20
     /// Beyond this total size, records of tenants may no longer grow. Records of the whole cluster

@@ -3,13 +3,13 @@ import Base
 /// Authorizes clients by the rules of a rule file. The rules can be reloaded while clients are
 /// connected.
 package final class FileAuthoriser: Authoriser {
-    /// The maximum number of compiled permission sets cached for sharing. Further sets are not
-    /// shared.
+    /// The maximum number of compiled permission sets cached for sharing.
     package static let sharedMax = 4_096
 
     private struct Contents {
         var table: AccessTable
-        var shared: [[Int]: CompiledPermissions] = [:]
+        var shared = TenantDividedCache<[Int], CompiledPermissions>(
+            countMax: FileAuthoriser.sharedMax)
     }
 
     private let contents: Guarded<Contents>
@@ -44,10 +44,10 @@ package final class FileAuthoriser: Authoriser {
 
     private func compiled(for client: ClientIdentity) -> CompiledPermissions {
         contents.withLock { contents in
-            let numbers = contents.table.numbers(for: client)
-            if let known = contents.shared[numbers] { return known }
-            let compiled = contents.table.compile(numbers)
-            if contents.shared.count < Self.sharedMax { contents.shared[numbers] = compiled }
+            let key = contents.table.selection(for: client)
+            if let known = contents.shared.value(for: key, of: client.tenant) { return known }
+            let compiled = contents.table.permissions(selection: key)
+            contents.shared.insert(compiled, for: key, of: client.tenant)
             return compiled
         }
     }

@@ -11,13 +11,14 @@ final class StoredRulesAuthoriser: Authoriser {
         /// The cached value keeps this object alive, so its identity is not reused.
         var outer: ObjectIdentifier?
         var tenant: TenantName?
-        var numbers: [Int]
+        var selection: [Int]
         var safeNames: UInt8
     }
 
     private struct Cache {
         var revision: UInt64 = 0
-        var shared: [Key: CompiledPermissions] = [:]
+        var shared = TenantDividedCache<Key, CompiledPermissions>(
+            countMax: FileAuthoriser.sharedMax)
     }
 
     private let file: any Authoriser
@@ -66,17 +67,18 @@ final class StoredRulesAuthoriser: Authoriser {
         }
         let key = Key(
             outer: outer.map(ObjectIdentifier.init), tenant: tenant,
-            numbers: table.numbers(for: client), safeNames: safeNames ?? 0)
-        if let known = cache.withLock({ $0.revision == revision ? $0.shared[key] : nil }) {
-            return known
+            selection: table.selection(for: client), safeNames: safeNames ?? 0)
+        let known = cache.withLock {
+            $0.revision == revision ? $0.shared.value(for: key, of: client.tenant) : nil
         }
+        if let known { return known }
         let compiled =
             outer == nil
-            ? table.compile(key.numbers)
+            ? table.permissions(selection: key.selection)
             : CompiledPermissions(table, of: client, within: outer, needsCallback: false)
         cache.withLock { cache in
             if cache.revision != revision { cache = Cache(revision: revision) }
-            if cache.shared.count < FileAuthoriser.sharedMax { cache.shared[key] = compiled }
+            cache.shared.insert(compiled, for: key, of: client.tenant)
         }
         return compiled
     }
