@@ -79,6 +79,20 @@ struct RuleChangeTests {
         #expect(clients.count(where: \.isConnected) == clients.count - 2)
     }
 
+    @Test("a connection whose rules are costly is read over many turns, and loses nothing")
+    func costlyRules() throws {
+        let rules = (0..<1_000).map { "deny publish a/%c-\($0)\n" }.joined() + Self.open
+        let access = try RigStage(FileAuthoriser(try RigStage.table(rules)), workers: 1)
+        let (publisher, reader) = (access.client("publisher"), access.client("reader"))
+        #expect(access.subscribe(reader, "a/+") == [.grantedQoS2])
+        let topics = (0..<200).map { "a/\($0)" }
+        for topic in topics { publisher.publish(topic, topic, qos: .atMostOnce) }
+        access.pass([publisher, reader], turns: 5)
+        #expect(reader.received.count < topics.count)
+        access.settle([publisher, reader]) { reader.received.count == topics.count }
+        #expect(reader.received.map(\.topic) == topics)
+    }
+
     /// Allows every action that it is asked about, and leaves deliveries to the rules.
     private struct Deferring: Authoriser {
         let rules: FileAuthoriser

@@ -22,6 +22,7 @@ struct AuthorizationTracker {
     private var refreshed: Set<Int32> = []
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
+    var ruleBudget = RuleBudget()
 
     init(rulesEpoch: UInt64) { self.rulesEpoch = rulesEpoch }
 

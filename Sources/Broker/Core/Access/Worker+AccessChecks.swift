@@ -89,8 +89,7 @@ extension Worker {
         if session.pointee.access?.permissions != nil,
             let will = session.pointee.cold?.handshake.packet?.will, permitsWill(will, session)
         {
-            let topic = String(decoding: will.topic, as: UTF8.self)
-            actions.append(.publish(topic: topic, qos: will.qos.rawValue, retain: will.retain))
+            actions.append(AccessAction(will))
         }
         let authorization = queryAuthorizer(actions, .connect, session)
         if authorization.waiting == 0 {
@@ -157,15 +156,7 @@ extension Worker {
         return !access.asksDeliveries || isAllowedNow(action, access, session)
     }
 
-    func authorizeWillNow(
-        _ will: WillMessage, _ access: AccessState, _ session: SessionHandle
-    ) -> Bool {
-        let topic = String(decoding: will.topic, as: UTF8.self)
-        return isAllowedNow(
-            .publish(topic: topic, qos: will.qos.rawValue, retain: will.retain), access, session)
-    }
-
-    private func isAllowedNow(
+    func isAllowedNow(
         _ action: AccessAction, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
         // No authorization has the number 0, so a late response to this token is ignored.

@@ -49,6 +49,14 @@ extension Worker {
 
     // MARK: Checks
 
+    /// Counts one check against the connection whose packet has caused it.
+    @inline(__always)
+    private func chargeCheck(of permissions: CompiledPermissions) {
+        if authorizations.ruleBudget.spend(permissions.indexCost), let reading = input.reading {
+            yieldInput(sessions[reading])
+        }
+    }
+
     /// Returns nil if the client may publish this packet.
     @inline(__always)
     func accessRefusal(
@@ -65,6 +73,7 @@ extension Worker {
         guard let access = session.pointee.access else { return nil }
         let name = UnsafeRawBufferPointer(rebasing: topic[2...])
         if let permissions = access.permissions, !permissions.allowsEveryPublish {
+            chargeCheck(of: permissions)
             let isAllowed = access.withIdentity(
                 of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
             ) {
@@ -91,6 +100,7 @@ extension Worker {
         guard let access = session.pointee.access, let permissions = access.permissions else {
             return true
         }
+        chargeCheck(of: permissions)
         return access.withIdentity(
             of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
         ) {
@@ -128,6 +138,7 @@ extension Worker {
         guard let permissions = access.permissions else {
             return !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
         }
+        chargeCheck(of: permissions)
         let topic = RawSpan(_unsafeBytes: message.topicName)
         return access.withIdentity(
             of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
@@ -140,7 +151,7 @@ extension Worker {
     func permitsWill(_ will: WillMessage, _ session: SessionHandle) -> Bool {
         guard let access = session.pointee.access else { return true }
         guard let permissions = access.permissions else {
-            return !access.isAsked || authorizeWillNow(will, access, session)
+            return !access.isAsked || isAllowedNow(AccessAction(will), access, session)
         }
         return will.topic.withRawSpan { topic in
             access.withIdentity(of: session, tenant: tenants.nameBytes(of: session.pointee.tenant))
@@ -171,6 +182,7 @@ extension Worker {
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more
     /// work is ready.
     func refreshPermissions() -> Bool {
+        authorizations.ruleBudget.endTurn()
         noticeChangedRules()
         guard authorizations.isReauthorizing else { return false }
         var budget = WorkerLimits.reauthorizedPerTurn
