@@ -96,6 +96,34 @@ struct StoredAccessTests {
         #expect(stage.access.epoch == epoch + 2 && !stage.allows(.connect, bob))
     }
 
+    @Test("a change names its tenant, and one for the cluster or a reload names all")
+    func restrictedTenants() throws {
+        let stage = try Stage()
+        let (access, start) = (stage.access, stage.access.epoch)
+        stage.apply(try .user("ann", in: acme), try .user("bob"))
+        stage.apply(try .put(StoredRules(tenant: acme, text: "default allow\n")))
+        let middle = access.epoch
+        stage.apply(.delete(.user("bob", in: .standard)))
+        #expect(access.restrictedTenants(since: start) == [acme, .standard])
+        #expect(access.restrictedTenants(since: middle) == [.standard])
+        stage.apply(try .put(StoredRules(tenant: nil, text: "default allow\n")))
+        #expect(access.restrictedTenants(since: middle) == nil)
+        let beforeReload = access.epoch
+        #expect(access.restrictedTenants(since: beforeReload) == [])
+        try access.reload(Configuration())
+        #expect(access.restrictedTenants(since: beforeReload) == nil)
+    }
+
+    @Test("a change of more tenants than are remembered concerns all")
+    func manyRestrictedTenants() throws {
+        let stage = try Stage()
+        let start = stage.access.epoch
+        let tenants = (0..<300).compactMap { TenantName("t\($0)") }
+        stage.replica.apply(try tenants.map { try .user("ann", in: $0) })
+        stage.replica.apply(tenants.map { .delete(.user("ann", in: $0)) })
+        #expect(stage.access.epoch > start && stage.access.restrictedTenants(since: start) == nil)
+    }
+
     @Test("the first method that knows a user decides", arguments: [true, false])
     func withFile(isStoreFirst: Bool) throws {
         let directory = try TemporaryDirectory("stored")

@@ -66,4 +66,8 @@ final class AuthDispatcher: Sendable {
     }
 
     var authoriserEpoch: UInt64 { builtIn?.epoch ?? authoriser?.epoch ?? 0 }
+
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
+    }
 }

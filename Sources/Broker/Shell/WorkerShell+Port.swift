@@ -103,6 +103,10 @@ extension WorkerShell {
 
     var authoriserEpoch: UInt64 { access.authoriserEpoch }
 
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        access.restrictedTenants(since: epoch)
+    }
+
     func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {

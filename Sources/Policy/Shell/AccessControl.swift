@@ -5,12 +5,12 @@ import Base
 ///
 /// A reload replaces all parts together. If a file is broken, the old parts stay, because new users
 /// under old rules could get more access than the operator wrote; only revocations take effect.
-/// Loops call `permissions(for:)` again for every connection when `epoch` rises, which disconnects
-/// clients whose login is no longer valid.
+/// Loops call `permissions(for:)` again for the connections of `restrictedTenants` when `epoch`
+/// rises, which disconnects clients whose login is no longer valid.
 ///
 /// Exists for the lifetime of the process; `stop` stops its threads. Reloads must not run
 /// concurrently.
-package final class AccessControl: Authenticator, Authoriser {
+package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     private struct Parts {
         var authenticator: any Authenticator
         var authoriser: any Authoriser
@@ -71,8 +71,6 @@ package final class AccessControl: Authenticator, Authoriser {
     private let passwords: PasswordAuthenticator
     private let loadExternal: ExternalAccess.Loader?
     private let wallTime: @Sendable () -> WallTime
-    /// The epoch, which is incremented on every change of the rules.
-    private let published = AtomicCells(count: 1)
 
     /// `random` returns the requested number of unpredictable bytes.
     package init(
@@ -94,7 +92,7 @@ package final class AccessControl: Authenticator, Authoriser {
             files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
             wallTime: wallTime, random: random)
         parts = Guarded(Parts(configuration, files, passwords, store))
-        published.publish(0, 1)
+        store.recordRestriction(of: nil)
     }
 
     /// Warnings about the files of the last successful load, for the log.
@@ -115,7 +113,7 @@ package final class AccessControl: Authenticator, Authoriser {
         passwords.reload(files.passwords, rule: configuration.tenancy.rule)
         parts.withLock { $0 = fresh }
         store.admitsUsers = configuration.authentication.order.contains(.store)
-        published.add(0, 1)
+        store.recordRestriction(of: nil)
     }
 
     /// Revokes passwords and adds bans according to the files that can be read.
@@ -130,7 +128,7 @@ package final class AccessControl: Authenticator, Authoriser {
             parts.withLock { $0.bans = merged }
             hasChanged = true
         }
-        if hasChanged { published.add(0, 1) }
+        if hasChanged { store.recordRestriction(of: nil) }
     }
 
     /// Stops the threads that verify passwords and parse stored rules.
@@ -153,7 +151,11 @@ package final class AccessControl: Authenticator, Authoriser {
         ).authenticate(request, completion)
     }
 
-    package var epoch: UInt64 { published.acquire(0) &+ store.restrictionCount }
+    package var epoch: UInt64 { store.restrictionCount }
+
+    package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        store.restrictedTenants(since: epoch)
+    }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
         if let source = bans(client) {

@@ -79,6 +79,57 @@ struct RuleChangeTests {
         #expect(clients.count(where: \.isConnected) == clients.count - 2)
     }
 
+    /// Names the tenants of each change, and records whose permissions are loaded.
+    private final class Scoped: TenantScopedAuthoriser {
+        let rules = FileAuthoriser(AccessTable([], isDefaultAllow: true))
+        let loaded = Guarded<Set<String>>([])
+        private let changes = Guarded<[TenantName]>([])
+
+        var epoch: UInt64 { UInt64(changes.withLock { $0.count }) }
+
+        func change(_ tenant: String, _ text: String) throws {
+            rules.reload(try RigStage.table(text))
+            changes.withLock { $0.append(TenantName(tenant) ?? .standard) }
+        }
+
+        func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+            changes.withLock { Array($0.dropFirst(Int(epoch))) }
+        }
+
+        func permissions(for client: ClientIdentity) -> Permissions {
+            loaded.withLock { _ = $0.insert(client.tenant.text) }
+            return rules.permissions(for: client)
+        }
+
+        func judge(
+            _ action: AccessAction, of client: ClientIdentity,
+            _ completion: @escaping AccessCompletion
+        ) -> AccessVerdict? { rules.judge(action, of: client, completion) }
+    }
+
+    @Test("only the tenants of a change are checked, also while another tenant keeps changing")
+    func tenantsOfChange() throws {
+        let authoriser = Scoped()
+        let access = try RigStage(authoriser, workers: 1)
+        let banned = access.client("banned", user: "zeta/banned")
+        let quiet = access.client("quiet", user: "quiet/user")
+        let busy = (0..<WorkerLimits.reauthorizedPerTurn + 88).map { number in
+            let client = RigClient(access.rig, "client-\(number)")
+            access.connect(client, user: "acme/user")
+            return client
+        }
+        let all = busy + [banned, quiet]
+        access.settle(all) { all.allSatisfy(\.isConnected) }
+        authoriser.loaded.withLock { $0 = [] }
+        for turn in 0..<12 {
+            try authoriser.change(turn == 1 ? "zeta" : "acme", turn < 1 ? Self.open : Self.banning)
+            quiet.publish("a", "\(turn)", qos: .atMostOnce)
+            access.pass(all, turns: 1)
+        }
+        #expect(banned.link == nil && quiet.isConnected)
+        #expect(authoriser.loaded.withLock { $0 } == ["acme", "zeta"])
+    }
+
     @Test("a connection whose rules are costly is read over many turns, and loses nothing")
     func costlyRules() throws {
         let rules = (0..<1_000).map { "deny publish a/%c-\($0)\n" }.joined() + Self.open

@@ -210,6 +210,10 @@ package final class RigPort: WorkerPort {
 
     package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
 
+    package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
+    }
+
     package func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {

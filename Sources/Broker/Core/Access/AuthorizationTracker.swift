@@ -9,10 +9,13 @@ import Policy
 /// Owned by one worker. Numbers begin at 1, so a result for token 0 is always ignored. Bounded by
 /// `WorkerLimits.pendingAuthorizationsMax`.
 struct AuthorizationTracker {
+    /// The most sessions of other tenants that the scan passes in one turn.
+    static let skippedPerTurn = 16_384
+
     private var pending: [UInt64: PendingAuthorization] = [:]
     private var lastNumber: UInt64 = 0
     /// The version of the rules that the scan applies, or has applied.
-    private var rulesEpoch: UInt64
+    private(set) var rulesEpoch: UInt64
     /// True while the scan has cells left: `nextCell..<passEnd`, and after those `0..<wrapEnd`.
     private(set) var isReauthorizing = false
     private var nextCell = 0
@@ -20,6 +23,7 @@ struct AuthorizationTracker {
     private var wrapEnd = 0
     /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
     private var refreshed: Set<Int32> = []
+    private var tenants = RestrictedTenants()
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
     var ruleBudget = RuleBudget()
@@ -74,12 +78,12 @@ struct AuthorizationTracker {
 
     // MARK: Changed rules
 
-    /// Marks every session as stale if the rules have changed. A running scan continues where it
-    /// is and then wraps around, so that frequent changes cannot keep it from reaching a session.
-    @inline(__always)
-    mutating func observe(rulesEpoch epoch: UInt64) {
-        guard epoch != rulesEpoch else { return }
+    /// Marks the sessions of these tenants as stale, or with nil all. A running scan continues
+    /// where it is and then wraps around, so that frequent changes cannot keep it from a session.
+    mutating func observe(rulesEpoch epoch: UInt64, for changed: [TenantSlot]?) {
         rulesEpoch = epoch
+        if changed?.isEmpty == true { return }
+        tenants.add(changed)
         if !isReauthorizing { nextCell = 0 }
         (passEnd, wrapEnd) = (.max, nextCell)
         refreshed = []
@@ -87,11 +91,14 @@ struct AuthorizationTracker {
     }
 
     /// Whether a session may still have the permissions of older rules.
-    func isStale(_ index: Int32) -> Bool {
-        let cell = Int(index)
+    func isStale(_ session: SessionHandle) -> Bool {
+        let cell = Int(session.index)
         return isReauthorizing && (cell >= nextCell && cell < passEnd || cell < wrapEnd)
-            && !refreshed.contains(index)
+            && concerns(session) && !refreshed.contains(session.index)
     }
+
+    /// Whether the rules of the session's tenant have changed.
+    func concerns(_ session: SessionHandle) -> Bool { tenants.contains(session.pointee.tenant) }
 
     /// Records that a session has loaded the current rules before the scan has reached it.
     mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
@@ -108,12 +115,15 @@ struct AuthorizationTracker {
     /// Ends this turn's part of the scan.
     mutating func pauseScan(cellCount: Int) {
         isReauthorizing = hasCellsLeft(cellCount: cellCount)
-        if !isReauthorizing { refreshed = [] }
+        if !isReauthorizing { (refreshed, tenants) = ([], RestrictedTenants()) }
     }
 
     /// Whether `nextCell` must be visited. Wraps around at the end of the table.
     private mutating func hasCellsLeft(cellCount: Int) -> Bool {
-        if nextCell >= cellCount, wrapEnd > 0 { (nextCell, passEnd, wrapEnd) = (0, wrapEnd, 0) }
+        if nextCell >= cellCount, wrapEnd > 0 {
+            (nextCell, passEnd, wrapEnd) = (0, wrapEnd, 0)
+            tenants.beginRound()
+        }
         return nextCell < min(passEnd, cellCount)
     }
 }

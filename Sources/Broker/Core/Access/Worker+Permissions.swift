@@ -6,9 +6,9 @@ import Policy
 /// directly on bytes. An authorizer that decides each action individually is queried; see
 /// `Worker+AccessChecks`.
 ///
-/// Rules can change while sessions are connected. The worker then re-authorizes its sessions in a
-/// sweep, some in each turn. A session that sends or receives before the sweep reaches it is
-/// re-authorized at that moment.
+/// Rules can change while sessions are connected. The worker then re-authorizes the sessions of the
+/// tenants concerned in a sweep, some in each turn. A session that sends or receives before the
+/// sweep reaches it is re-authorized at that moment.
 extension Worker {
     // MARK: Loading permissions
 
@@ -176,7 +176,11 @@ extension Worker {
 
     @inline(__always)
     func noticeChangedRules() {
-        authorizations.observe(rulesEpoch: withPort { $0.authoriserEpoch })
+        let epoch = withPort { $0.authoriserEpoch }
+        guard epoch != authorizations.rulesEpoch else { return }
+        let changed = port.restrictedTenants(since: authorizations.rulesEpoch)
+        let slots = changed?.compactMap { tenants.slot(of: $0) }
+        authorizations.observe(rulesEpoch: epoch, for: slots)
     }
 
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more
@@ -185,11 +189,19 @@ extension Worker {
         authorizations.ruleBudget.endTurn()
         noticeChangedRules()
         guard authorizations.isReauthorizing else { return false }
-        var budget = WorkerLimits.reauthorizedPerTurn
-        while budget > 0, let index = authorizations.nextSession(in: sessions) {
+        var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
+        while budget > 0, skipped < AuthorizationTracker.skippedPerTurn,
+            let index = authorizations.nextSession(in: sessions)
+        {
             let session = sessions[index]
+            guard authorizations.concerns(session) else {
+                skipped += 1
+                continue
+            }
             budget -= 1 + min(session.pointee.filters.count, WorkerLimits.reauthorizedFiltersMax)
             reauthorize(session)
+            let cost = session.pointee.access?.permissions?.indexCost ?? 0
+            if authorizations.ruleBudget.spend(cost * (1 + session.pointee.filters.count)) { break }
         }
         authorizations.pauseScan(cellCount: sessions.cellCount)
         return authorizations.isReauthorizing
@@ -231,7 +243,7 @@ extension Worker {
     /// Applies the current rules to the session if the sweep has not reached it yet. Returns false
     /// if they do not allow it to be connected; the sweep will then disconnect it.
     private func isUpToDate(_ session: SessionHandle) -> Bool {
-        guard authorizations.isStale(session.index) else { return true }
+        guard authorizations.isStale(session) else { return true }
         guard refetch(session) else { return false }
         authorizations.markRefreshed(session.index)
         return true

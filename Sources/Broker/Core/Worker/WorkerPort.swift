@@ -65,6 +65,8 @@ package protocol WorkerPort: AnyObject {
     func permissions(for client: ClientIdentity) -> Permissions
     /// Increases when the access rules change.
     var authoriserEpoch: UInt64 { get }
+    /// The tenants whose rules have changed since `authoriserEpoch` was `epoch`, or nil for all.
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]?
     /// Asks the authorizer whether a client may perform an action. Returns the verdict, or returns
     /// nil and calls the worker's `completeAuthorization(token)` in a later turn.
     func authorize(

@@ -50,6 +50,7 @@ extension StoredConfiguration {
     package mutating func load(key: [UInt8], value: [UInt8]) {
         if key == Self.revisionsKey {
             revisions = StoredRevisions(bytes: value)
+            restrictions.add(revisions.restriction, for: nil)
         } else if let kind = key.first.flatMap(StoredKind.init) {
             set(key, of: kind, to: value)
         }
@@ -61,7 +62,10 @@ extension StoredConfiguration {
         let revision = revisions.last
         for change in changes {
             let key = change.key.bytes
-            if mayRestrict(change, key) { revisions.restriction = revision }
+            if mayRestrict(change, key) {
+                revisions.restriction = revision
+                restrictions.add(revision, for: change.key.tenant)
+            }
             revisions[change.key.kind] = revision
             let value = change.value.map { revision.bigEndianBytes + $0 }
             set(key, of: change.key.kind, to: value)

@@ -31,6 +31,8 @@ package final class ConfigurationStore: Sendable {
         var waiters: [(revision: UInt64, resume: @Sendable () -> Void)] = []
         var wakeLoops: @Sendable () -> Void = {}
         var admitsUsers = true
+        /// Numbered by `restrictionCount`.
+        var restrictions = RestrictionLog()
     }
 
     /// The settings of all tenants, from the configuration file and from this store.
@@ -67,6 +69,11 @@ package final class ConfigurationStore: Sendable {
     /// Increases after each change that may take access away from a connected client.
     var restrictionCount: UInt64 { restrictions.acquire(0) }
 
+    /// The tenants that the changes since `restrictionCount` was `count` concern, or nil for all.
+    func restrictedTenants(since count: UInt64) -> [TenantName]? {
+        state.withLock { $0.restrictions.tenants(after: count) }
+    }
+
     /// Why a tenant's settings conflict with each other or with this node's configuration file; nil
     /// if they can be stored.
     package func problem(with tenant: StoredTenant) -> String? {
@@ -91,6 +98,16 @@ package final class ConfigurationStore: Sendable {
     /// Sets how to wake the loops, which notice a change only when they run a turn.
     package func connect(wakeLoops: @escaping @Sendable () -> Void) {
         state.withLock { $0.wakeLoops = wakeLoops }
+    }
+
+    /// Increments `restrictionCount` for a change that concerns these tenants, or with nil all.
+    func recordRestriction(of tenants: [TenantName]?) {
+        state.withLock { state in
+            let count = restrictions.load(0) + 1
+            if tenants == nil { state.restrictions.add(count, for: nil) }
+            for tenant in tenants ?? [] { state.restrictions.add(count, for: tenant) }
+            restrictions.publish(0, count)
+        }
     }
 
     /// Puts a new state of the local replica into force. Called only by the replica's loop.
@@ -145,7 +162,11 @@ package final class ConfigurationStore: Sendable {
         }
         let (before, after) = (old.configuration.revisions, view.configuration.revisions)
         let isRestricted = before.restriction != after.restriction
-        if isRestricted { restrictions.publish(0, restrictions.load(0) + 1) }
+        if isRestricted {
+            // A recovery can lead back to an older revision.
+            let tenants = view.configuration.restrictions.tenants(after: before.restriction)
+            recordRestriction(of: after.restriction < before.restriction ? nil : tenants)
+        }
         if isRestricted || before[.tenant] != after[.tenant] || view.isCurrent && !old.isCurrent {
             wakeLoops()
         }

@@ -1,0 +1,30 @@
+/// Remembers which tenants the recent changes of access concerned, so that only their connections
+/// are checked again. Kept in memory only.
+///
+/// Changes have ascending numbers. Holds the last change of at most `tenantsMax` tenants. A change
+/// that has been forgotten counts as one for all tenants.
+struct RestrictionLog: Sendable {
+    private static let tenantsMax = 256
+
+    private var entries: [(number: UInt64, tenant: TenantName)] = []
+    /// The last change that concerns all tenants.
+    private var lastForAll: UInt64 = 0
+
+    /// Records a change for one tenant, or with nil for all.
+    mutating func add(_ number: UInt64, for tenant: TenantName?) {
+        guard let tenant else {
+            (lastForAll, entries) = (number, [])
+            return
+        }
+        if let known = entries.lastIndex(where: { $0.tenant == tenant }) {
+            entries.remove(at: known)
+        }
+        entries.append((number, tenant))
+        if entries.count > Self.tenantsMax { lastForAll = entries.removeFirst().number }
+    }
+
+    /// The tenants that the changes after `number` concern, or nil for all.
+    func tenants(after number: UInt64) -> [TenantName]? {
+        number < lastForAll ? nil : entries.filter { $0.number > number }.map(\.tenant)
+    }
+}
