@@ -202,6 +202,7 @@ package final class Node {
         options.configurationStore.connect { [handles = group.handles] in
             for handle in handles { _ = handle.post([]) }
         }
+        options.configurationStore.connect(options.limits, options.load)
         // The configuration may have become current before it could wake the loops.
         if options.store != nil { for handle in group.handles { _ = handle.post([]) } }
         adminGateway.connect(

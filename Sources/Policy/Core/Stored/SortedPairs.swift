@@ -41,6 +41,8 @@ struct SortedPairs: Sendable {
     private static let pageMax = 128
 
     private var pages: [[Pair]] = []
+    /// The size of the keys and values of each page.
+    private var pageBytes: [Int] = []
     private(set) var count = 0
     /// The total size of the keys and values.
     private(set) var byteCount = 0
@@ -70,6 +72,19 @@ struct SortedPairs: Sendable {
         return pages[first.page..<last.page].reduce(last.index - first.index) { $0 + $1.count }
     }
 
+    /// The size of the pairs with keys in `start..<end`. Takes one step for each page of them.
+    func byteCount(from start: [UInt8], to end: [UInt8]) -> Int {
+        func before(_ position: (page: Int, index: Int)) -> Int {
+            position.index == 0 ? 0 : Self.byteCount(of: pages[position.page][..<position.index])
+        }
+        let (first, last) = (position(of: start), position(of: end))
+        return pageBytes[first.page..<last.page].reduce(before(last) - before(first), +)
+    }
+
+    private static func byteCount(of pairs: ArraySlice<Pair>) -> Int {
+        pairs.reduce(0) { $0 + $1.byteCount }
+    }
+
     /// The pair at a position that `number` selects; nil if the map is empty.
     func sample(_ number: UInt64) -> Pair? {
         guard !pages.isEmpty else { return nil }
@@ -83,21 +98,28 @@ struct SortedPairs: Sendable {
         byteCount += pair.byteCount
         if page < pages.count, pages[page][index].compare(key) == 0 {
             byteCount -= pages[page][index].byteCount
+            pageBytes[page] += pair.byteCount - pages[page][index].byteCount
             pages[page][index] = pair
             return
         }
         count += 1
         if page < pages.count {
             pages[page].insert(pair, at: index)
+            pageBytes[page] += pair.byteCount
             guard pages[page].count > Self.pageMax else { return }
             let full = pages[page]
             let middle = full.count / 2
             pages.replaceSubrange(
                 page...page, with: [Array(full[..<middle]), Array(full[middle...])])
+            let moved = Self.byteCount(of: full[middle...])
+            pageBytes[page] -= moved
+            pageBytes.insert(moved, at: page + 1)
         } else if page > 0, pages[page - 1].count < Self.pageMax {
             pages[page - 1].append(pair)
+            pageBytes[page - 1] += pair.byteCount
         } else {
             pages.append([pair])
+            pageBytes.append(pair.byteCount)
         }
     }
 
@@ -105,8 +127,12 @@ struct SortedPairs: Sendable {
         let (page, index) = position(of: key)
         guard page < pages.count, pages[page][index].compare(key) == 0 else { return }
         count -= 1
-        byteCount -= pages[page].remove(at: index).byteCount
-        if pages[page].isEmpty { pages.remove(at: page) }
+        let removed = pages[page].remove(at: index).byteCount
+        byteCount -= removed
+        pageBytes[page] -= removed
+        guard pages[page].isEmpty else { return }
+        pages.remove(at: page)
+        pageBytes.remove(at: page)
     }
 
     /// The position of the first pair that is not before `key`, or `(pages.count, 0)`.

@@ -154,6 +154,11 @@ let apusSettingRows: [SettingRow] = [
         .bytesPerSecond, .nextPacket,
         "Maximum bytes of retained messages read per second for SUBSCRIBE."),
     SettingRow(
+        180, "TotalStoredRecordBytes", .number(\.totalStoredRecordBytes, 0...Int.max, unlimited: 0),
+        .bytes, .nextPacket,
+        "Maximum memory of the tenant's stored users, rules, bans and API keys. The API refuses "
+            + "more with status 429. See Docs/TENANTS.md."),
+    SettingRow(
         130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
         .none, .nextPacket,
         "$share groups whose messages are spread evenly over the members on all nodes. Other "

@@ -125,6 +125,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainedBytesPerSecond = 0
     package var totalRetainMatchPerSecond = 0
     package var totalRetainMatchBytesPerSecond = 0
+    package var totalStoredRecordBytes = 256 << 20
 
     // Declared last because it is large and rarely read.
     package var clusterWideGroups = GroupNames()

@@ -40,6 +40,9 @@ package final class ConfigurationStore: Sendable {
     private let helper: BlockingPool?
     private let state = Guarded(State())
     private let restrictions = AtomicCells(count: 1)
+    /// Not part of `state`, so that loops do not wait while a batch is measured.
+    private let quota = Guarded(StoredQuota())
+    private let memoryUse = Guarded<@Sendable () -> StoredQuota.Memory>({ .init() })
 
     /// `helper` must have one thread. Without it, `publish` parses on the caller's thread.
     package init(tenants: TenantStore = TenantStore(), helper: BlockingPool? = nil) {
@@ -92,6 +95,30 @@ package final class ConfigurationStore: Sendable {
         if isReached { resume() }
         return isReached || isWaiting
     }
+
+    // MARK: Quotas
+
+    /// Sets how to learn the node's memory use.
+    package func measureMemory(with measure: @escaping @Sendable () -> StoredQuota.Memory) {
+        memoryUse.withLock { $0 = measure }
+    }
+
+    /// Checks a batch that is about to be proposed. Call `finish` when it has a result.
+    package func admit(
+        _ batch: [StoredChange], isTenantKey: Bool
+    ) throws(StoredQuota.Refusal) -> StoredQuota.Growth {
+        let memory = memoryUse.withLock { $0 }()
+        // The snapshot is taken under the lock, so a batch counts as pending, as stored or as both.
+        return try quota.withLock { quota in
+            Result { () throws(StoredQuota.Refusal) in
+                try quota.admit(batch, to: snapshot, isTenantKey: isTenantKey, memory) {
+                    tenants.settings(for: $0).totalStoredRecordBytes
+                }
+            }
+        }.get()
+    }
+
+    package func finish(_ growth: StoredQuota.Growth) { quota.withLock { $0.finish(growth) } }
 
     // MARK: Updating
 
