@@ -6,7 +6,8 @@ import PerfLoad
 
 /// Options for connecting to the broker. The short names match emqtt_bench's.
 struct ConnectionArguments: ParsableArguments {
-    @Option(name: [.short, .long], help: "Broker host names or addresses, comma-separated.")
+    @Option(
+        name: [.short, .long], help: "Broker hosts, comma-separated, each with an optional :PORT.")
     var host = "127.0.0.1"
 
     @Option(name: [.short, .long], help: "Port (1883; 8883 with -S, 8083 with --ws, 8084 both).")
@@ -70,10 +71,17 @@ struct ConnectionArguments: ParsableArguments {
 
     /// Builds the connection settings from these arguments.
     func target() throws -> TargetOptions {
-        let hosts = host.split(separator: ",").map(String.init)
+        let hosts = host.split(separator: ",").map { text -> (name: String, port: UInt16) in
+            // An IPv6 address has several colons, and takes its port from -p.
+            let parts = text.split(separator: ":", omittingEmptySubsequences: false)
+            guard parts.count == 2, !text.hasPrefix("/"), let own = UInt16(parts[1]) else {
+                return (String(text), chosenPort)
+            }
+            return (String(parts[0]), own)
+        }
         let addresses = try hosts.map { host -> ListenerAddress in
-            if host.hasPrefix("/") { return .unix(path: host) }
-            return .ip(PeerAddress(try HostAddress.resolve(host), port: chosenPort))
+            if host.name.hasPrefix("/") { return .unix(path: host.name) }
+            return .ip(PeerAddress(try HostAddress.resolve(host.name), port: host.port))
         }
         var target = TargetOptions(addresses: addresses)
         guard let version = ProtocolVersion(rawValue: version) else {
@@ -84,7 +92,7 @@ struct ConnectionArguments: ParsableArguments {
         target.password = password
         target.keepAlive = keepAlive
         target.retries = retries
-        target.serverName = serverName ?? hosts.first ?? host
+        target.serverName = serverName ?? hosts.first?.name ?? host
         if usesWebSocket { target.webSocketPath = webSocketPath }
         if usesTLS { target.tls = tlsOptions() }
         target.sources = try (sources ?? "").split(separator: ",").map { text in

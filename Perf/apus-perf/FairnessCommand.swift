@@ -8,26 +8,26 @@ import PerfReport
 struct FairnessCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fairness",
-        abstract: "Measures one tenant's latency while another far exceeds its quota.",
+        abstract: "Measures one tenant's losses and latency while another misbehaves.",
         discussion: """
             The broker must derive the tenant from the user name (tenant/user, the default in \
-            Apus) and limit the aggressor. For example, a configuration file with
+            Apus). The tenants are victim and noisy. Docs/BENCHMARKING.md describes the \
+            aggressors. The aggressor quota expects a limit such as
 
               tenants: {noisy: {InBoundBandWidth: 250KiB}}
 
-            limits each of the aggressor's connections to 250 KiB per second. The default load is \
-            ten times that: four connections sending 40,000 messages of 256 bytes per second in \
-            total. --aggressor fan-out needs no quota, but both sides need a file descriptor per \
-            subscriber. --aggressor none measures the host's own noise. The final table compares \
-            the noisy phases with the quiet ones. The goal is a p99 at most 10 % higher. \
-            The p-value is from a sign test. --rate sets the victim's rate.
+            and sends ten times that. The aggressors rules, users and api need --admin, and users \
+            leaves its users in the broker. The aggressor none measures the host's own noise. The \
+            table compares the noisy phases with the quiet ones; its p-value is from a sign test. \
+            --rate sets the victim's rate. The exit status is 1 if the victim loses a message, a \
+            connection, a login or a health check.
             """)
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
 
-    @Option(help: "The aggressor's load: none, quota or fan-out.")
-    var aggressor = Fairness.Aggression.quota
+    @Option(help: "The aggressor's load.")
+    var aggressor = Aggression.quota
 
     @Option(help: "Number of pairs of a quiet and a noisy phase.")
     var pairs = 10
@@ -44,27 +44,35 @@ struct FairnessCommand: ParsableCommand {
     @Option(help: "Number of the aggressor's publishers.")
     var noisyPublishers: Int?
 
-    @Option(help: "Number of subscribers for --aggressor fan-out.")
-    var noisySubscribers = 10_000
+    @Option(help: "Number of the aggressor's subscribers or other clients.")
+    var noisySubscribers: Int?
+
+    @Option(help: "The aggressor's filters per client, retained topics, or users per import.")
+    var noisyItems: Int?
 
     @Option(help: "Sends the aggressor to another broker's port, to measure host contention alone.")
     var noisyPort: UInt16?
 
+    private static func hasPort(_ host: Substring) -> Bool { host.count { $0 == ":" } == 1 }
+
     func run() throws {
         var load = try LoadOptions(connection, common, traffic)
-        var options = Fairness.Options()
-        options.aggression = aggressor
+        var options = Fairness.Options(aggressor)
         options.pairs = max(pairs, 1)
         options.phase = .milliseconds(Int64(max(phase, 0.1) * 1_000))
         options.victims = traffic.publishers ?? options.victims
         load.publishers = options.victims
         load.pace(traffic, TrafficShape.pair.groups(load))
         if load.perSecond == 0 { load.perSecond = 1_000 }
-        options.subscribers = noisySubscribers
-        options.aggressors = noisyPublishers ?? (aggressor == .fanOut ? 1 : 4)
-        options.noisyPerSecond = noisyRate ?? (aggressor == .fanOut ? 2 : 40_000)
+        if let noisyPublishers { options.size.publishers = max(noisyPublishers, 1) }
+        if let noisySubscribers { options.size.clients = max(noisySubscribers, 1) }
+        if let noisyItems { options.size.items = max(noisyItems, 1) }
+        if let noisyRate { options.size.perSecond = noisyRate }
         options.noisyPayloadBytes = noisySize
         if let noisyPort {
+            guard !connection.host.split(separator: ",").contains(where: Self.hasPort) else {
+                throw ValidationError("--noisy-port needs hosts without ports in -h; use -p")
+            }
             var other = connection
             other.port = noisyPort
             options.noisyAddresses = try other.target().addresses
@@ -77,12 +85,13 @@ struct FairnessCommand: ParsableCommand {
             if let end = record.end { observer.write(end) }
         }
         // The first phase is quiet, so the quiet phases are the baseline of the ratios.
-        let text = "\n" + RatioTable(records).text()
+        let text = "\n" + RatioTable(records).text() + "\n" + found.summary + "\n"
         if !common.quiet { FileHandle.standardOutput.write(Data(text.utf8)) }
         if let end = records.last?.end, let victim = found.victim {
             try observer.finish(end, victim)
         }
+        if found.isHarmed { throw ExitCode(1) }
     }
 }
 
-extension Fairness.Aggression: ExpressibleByArgument {}
+extension Aggression: ExpressibleByArgument {}

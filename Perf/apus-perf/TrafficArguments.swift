@@ -9,7 +9,7 @@ struct RunArguments: ParsableArguments {
     @Option(help: "Comma-separated process IDs of the broker, for reading its CPU time and memory.")
     var pid: String?
 
-    @Option(help: "Apus admin address (such as 127.0.0.1:8091) from which idle reads memory use.")
+    @Option(help: "Apus admin address (such as 127.0.0.1:8091), for idle and fairness.")
     var admin: String?
 
     @Option(help: "Number of event loops (threads) of the generator.")

@@ -8,26 +8,24 @@ import Testing
 
 @Suite("Fairness between tenants")
 struct FairnessTests {
-    private func options(_ aggression: Fairness.Aggression) -> Fairness.Options {
-        var options = Fairness.Options()
-        options.aggression = aggression
+    private func options(_ aggression: Aggression) -> Fairness.Options {
+        var options = Fairness.Options(aggression)
         options.pairs = 2
         options.phase = .milliseconds(30)
         options.settle = .milliseconds(3)
         options.victims = 3
-        options.aggressors = 2
-        options.subscribers = 40
+        (options.size.publishers, options.size.clients, options.size.items) = (2, 40, 5)
         // Other tests compete for the CPUs.
         options.usesIdleScheduling = false
         options.stallMax = Patience.span
-        options.noisyPerSecond = aggression == .fanOut ? 200 : 2_000
+        options.size.perSecond = [.fanOut, .backlog, .broadcast].contains(aggression) ? 200 : 2_000
         return options
     }
 
     @Test(
         "quiet and noisy phases alternate in mirrored pairs, and the victim loses no messages",
-        arguments: Fairness.Aggression.allCases)
-    func phases(aggression: Fairness.Aggression) throws {
+        arguments: Aggression.allCases.filter { !$0.needsAdmin })
+    func phases(aggression: Aggression) throws {
         var load = try #require(LiveNode.shared).options(prefix: "phases\(aggression)")
         load.perSecond = 3_000
         load.qos = .atLeastOnce
@@ -45,10 +43,18 @@ struct FairnessTests {
         }
         #expect((found.aggressor == nil) == (aggression == .none))
         if let counters = found.aggressor?.counters {
-            #expect(counters.sent > 0 && counters.received > 0)
+            let onlyConnects = aggression == .subscribe || aggression == .logins
+            #expect(onlyConnects ? counters.opened + counters.openFailures > 0 : counters.sent > 0)
             #expect(aggression != .fanOut || counters.received >= 20 * counters.sent)
         }
+        #expect(!found.isHarmed && found.noisy.count > 0, "\(found.summary)")
         #expect(RatioTable(found.phases).blocks.map(\.rounds) == [2])
+    }
+
+    @Test("an aggressor that uses the API is an error without the admin address")
+    func needsAdmin() throws {
+        let load = try #require(LiveNode.shared).options()
+        #expect(throws: ScenarioError.self) { try Fairness(options(.rules), load).run(RunMemory()) }
     }
 
     @Test("an aggressor may use a separate broker, and an unreachable one is an error")

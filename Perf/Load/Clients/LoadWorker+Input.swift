@@ -118,7 +118,10 @@ extension LoadWorker {
     ) {
         switch packet.qos {
         case .atMostOnce: break
-        case .atLeastOnce: acknowledge(.puback, packet.packetID)
+        case .atLeastOnce:
+            if groups[Int(client.pointee.group)].acknowledges {
+                acknowledge(.puback, packet.packetID)
+            }
         case .exactlyOnce:
             acknowledge(.pubrec, packet.packetID)
             guard client.pointee.receivedIDs.insert(packet.packetID) else {

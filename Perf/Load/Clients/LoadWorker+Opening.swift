@@ -158,6 +158,7 @@ extension LoadWorker {
             keepAlive: plan.target.keepAlive, clientID: values.clientID)
         if plan.target.username != nil { packet.username = values.username }
         packet.password = plan.target.password.map { Array($0.utf8) }
+        if group.guessesPasswords { packet.password = Array("\(state.pointee.random.next())".utf8) }
         packet.properties.sessionExpiryInterval = forgets ? 0 : group.sessionExpiry
         client.pointee.phase = .handshake
         client.pointee.since = clock

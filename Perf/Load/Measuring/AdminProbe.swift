@@ -3,7 +3,7 @@ import Glibc
 import PerfReport
 
 /// Reads from an Apus broker's admin port how much memory its tables use, by owner. The kernel
-/// cannot provide this breakdown. The calls block, so they are made only before and after a run.
+/// cannot provide this breakdown. It also sends the requests of a fairness run. The calls block.
 package struct AdminProbe: Sendable {
     /// The maximum size of the metrics page that is read.
     private static let pageBytesMax = 4 << 20
@@ -56,20 +56,44 @@ package struct AdminProbe: Sendable {
     }
 
     private func page() -> String? {
+        request("GET", "/metrics", "").flatMap { $0.hasPrefix("HTTP/1.1 200") ? $0 : nil }
+    }
+
+    /// Sends a request with a JSON body and returns the status; nil if no response arrives.
+    func status(_ method: String, _ path: String, body: String = "") -> Int? {
+        request(method, path, body).flatMap { Int($0.dropFirst("HTTP/1.1 ".count).prefix(3)) }
+    }
+
+    private func request(_ method: String, _ path: String, _ body: String) -> String? {
+        let bytes = Array(body.utf8)
+        guard let descriptor = begin(method, path, bodyBytes: bytes.count) else { return nil }
+        defer { close(descriptor) }
+        // The broker may refuse a request before it has read the body.
+        if !bytes.isEmpty { _ = send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) }
+        return respond(descriptor)
+    }
+
+    /// Connects and sends the head of a request. The caller must close the returned descriptor.
+    func begin(_ method: String, _ path: String, bodyBytes: Int) -> Int32? {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
         var timeout = timeval(tv_sec: Self.timeoutSeconds, tv_usec: 0)
         let size = socklen_t(MemoryLayout<timeval>.size)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, size)
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout, size)
-        guard isConnected(descriptor) else { return nil }
         // A broker without API keys requires its loopback address in the Host header.
-        let host = "\(address):\(port)"
-        let request = Array(
-            "GET /metrics HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n".utf8)
-        let sent = send(descriptor, request, request.count, Int32(MSG_NOSIGNAL))
-        return sent == request.count ? respond(descriptor) : nil
+        var head = "\(method) \(path) HTTP/1.1\r\nHost: \(address):\(port)\r\nConnection: close\r\n"
+        if bodyBytes > 0 {
+            head += "Content-Type: application/json\r\nContent-Length: \(bodyBytes)\r\n"
+        }
+        let bytes = Array((head + "\r\n").utf8)
+        guard isConnected(descriptor),
+            send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count
+        else {
+            close(descriptor)
+            return nil
+        }
+        return descriptor
     }
 
     private func isConnected(_ descriptor: Int32) -> Bool {
@@ -94,7 +118,6 @@ package struct AdminProbe: Sendable {
             guard count > 0 else { return nil }
             bytes += buffer[..<count]
         }
-        let text = String(decoding: bytes, as: UTF8.self)
-        return text.hasPrefix("HTTP/1.1 200") ? text : nil
+        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -98,6 +98,10 @@ package struct ClientGroup: Sendable {
     package var ignoresOrder = false
     /// Client `i` first connects to address `i + addressOffset`, modulo the number of addresses.
     package var addressOffset = 0
+    /// If false, the clients read their messages but never acknowledge one of QoS 1.
+    package var acknowledges = true
+    /// Whether each connection attempt sends a new random password.
+    package var guessesPasswords = false
 
     package init(name: String, count: Int, clientID: TextPattern) {
         self.name = name

@@ -156,7 +156,9 @@ final class LoadWorker: LoopHandler {
                 $0.loops += 1
             }
             state.pointee.interval.reset()
-        case .close(let group, let isAbrupt): closeGroup(group, isAbrupt: isAbrupt)
+        case .close(let group, let isAbrupt):
+            groups[group].openNext = groups[group].clientCount
+            closeGroup(group, isAbrupt: isAbrupt)
         case .finish: finish()
         }
         loop.requestTurn()

@@ -34,6 +34,7 @@ struct WorkerLayout {
             total: Int32(group.count), clientBase: Int32(clientCount), clientCount: Int32(own),
             openNext: Int32(own))
         state.checks = StreamCheck(group)
+        state.acknowledges = group.acknowledges
         if state.checks.kind == .shared {
             state.checks.sharedBase = Int32(trackerCount)
             trackerCount += Int(state.checks.streams)

@@ -83,6 +83,7 @@ struct GroupState {
     var openStep = 0.0
     /// Whether clients connect with a clean start in order to delete their persistent sessions.
     var forgets = false
+    var acknowledges = true
 
     // Publishing: values from the plan and the state of the current round.
     var qos = QoS.atMostOnce

@@ -1,6 +1,5 @@
 import Base
 import EventLoops
-import Glibc
 import MQTT
 import PerfReport
 
@@ -8,6 +7,7 @@ import PerfReport
 ///
 /// ```
 ///   victim      publishes continuously at a modest rate; latency is measured per phase
+///               one more client logs in during each phase
 ///   aggressor   ....|#####|...........|#####|#####|........   in every second phase
 ///               quiet noisy quiet      noisy noisy quiet      pairs, mirrored
 /// ```
@@ -16,28 +16,15 @@ import PerfReport
 /// both phases of a pair are quiet. An aggressor that targets another broker shows the effect of
 /// its load on the host alone.
 package struct Fairness {
-    /// The kind of load that the other tenant generates.
-    package enum Aggression: String, Sendable, CaseIterable {
-        case none
-        /// Publishes at a rate above its quota.
-        case quota
-        /// Publishes to very many subscribers.
-        case fanOut = "fan-out"
-    }
-
     package struct Options: Sendable {
-        package var aggression = Aggression.quota
+        package let aggression: Aggression
+        package var size: Aggression.Size
         package var pairs = 10
         package var phase = Duration.seconds(2)
         package var settle = Duration.milliseconds(500)
         package var victim = "victim"
         package var aggressor = "noisy"
         package var victims = 10
-        package var aggressors = 4
-        /// The number of subscribers for `fanOut`.
-        package var subscribers = 10_000
-        /// Messages per second of all of the aggressor's publishers.
-        package var noisyPerSecond = 40_000.0
         package var noisyPayloadBytes = 256
         /// The longest stall that is measured in full.
         package var stallMax = Duration.seconds(5)
@@ -46,12 +33,14 @@ package struct Fairness {
         /// The addresses that the aggressor connects to. If empty, it uses the victim's.
         package var noisyAddresses: [ListenerAddress] = []
 
-        package init() {}
+        package init(_ aggression: Aggression) {
+            self.aggression = aggression
+            size = aggression.standardSize
+        }
     }
 
-    /// SCHED_IDLE, which the C header does not expose. Threads with this policy yield to all others
-    /// immediately.
-    private static let idleScheduling: Int32 = 5
+    /// The victim's groups. The visitor connects once in each phase.
+    private static let (subscribers, publishers, visitor) = (0, 1, 2)
 
     private let options: Options
     private let load: LoadOptions
@@ -69,34 +58,68 @@ package struct Fairness {
         package var phases: [RunRecord] = []
         package var victim: LoadOutcome?
         package var aggressor: LoadOutcome?
+        /// The victim's latencies in all quiet and in all noisy phases.
+        package var quiet = LatencyHistogram(.two)
+        package var noisy = LatencyHistogram(.two)
+        /// The phases in which the victim's visitor could not log in, and in which `/readyz` did
+        /// not respond with 200. The latter is checked only if the admin address is known.
+        package var failedLogins = 0
+        package var failedHealthChecks = 0
+
+        /// The victim's messages that the broker refused, and its connections that were lost.
+        package var refused: Int { Int(victim?.counters.refused ?? 0) }
+        package var disconnects: Int { Int(victim?.counters.lost ?? 0) }
+
+        /// Whether the victim was refused or lost anything, at any QoS.
+        package var isHarmed: Bool {
+            (victim?.lost ?? 0) + refused + disconnects + failedLogins + failedHealthChecks > 0
+        }
+
+        package var summary: String {
+            "quiet tenant: \(victim?.lost ?? 0) lost, \(refused) refused, \(disconnects) "
+                + "disconnects, \(failedLogins) failed logins, \(failedHealthChecks) failed health "
+                + "checks, p99 \(Int(quiet.value(at: 99))) us quiet and "
+                + "\(Int(noisy.value(at: 99))) us noisy"
+        }
     }
 
     package func run(_ observer: any RunObserver) throws -> Findings {
+        let administrator = try AdminAggressor(options, load)
         var own = load
         own.publishers = options.victims
         own.target.username = TextPattern("\(options.victim)/client")
-        let victim = try LoadRun(own.plan(TrafficShape.pair.groups(own)))
-        try Opening(victim, own).openAll(observer)
-        victim.publish(1, PublishRound(start: victim.now, perSecond: own.perSecond))
+        let groups = TrafficShape.pair.groups(own) + [own.group("visitor", 1)]
+        let victim = try LoadRun(own.plan(groups))
+        let opening = Opening(victim, own)
+        try opening.openAll(observer)
+        victim.publish(Self.publishers, PublishRound(start: victim.now, perSecond: own.perSecond))
         let aggressor = try Aggressor(options, load, observer)
         victim.wait(load.warmUp) { false }
         var findings = Findings()
         for pair in 0..<options.pairs {
             for isNoisy in pair.isMultiple(of: 2) ? [false, true] : [true, false] {
-                if isNoisy { try aggressor?.begin(observer) }
-                victim.wait(options.settle) { false }
-                let end = measure(victim)
-                if isNoisy { aggressor?.pause() }
+                if isNoisy { try aggressor?.begin() }
+                let end = measure(victim, isNoisy, &findings) {
+                    guard isNoisy else { return }
+                    aggressor?.proceed()
+                    administrator?.proceed(now: victim.now)
+                }
+                aggressor?.pause()
+                administrator?.pause()
                 victim.wait(options.settle) { false }
                 let record = record(end, isNoisy)
                 findings.phases.append(record)
                 say(record, pair, observer)
             }
         }
+        administrator?.finish(observer)
         findings.aggressor = aggressor?.finish(observer)
-        victim.pause(1)
+        victim.pause(Self.publishers)
         waitForAll(victim)
         victim.wait(options.stallMax) { victim.counters.unacknowledged == 0 }
+        if own.storesSessions, let warning = opening.forget(Self.subscribers) {
+            observer.began(warning)
+        }
         let outcome = victim.finish()
         note(outcome, in: &findings)
         findings.victim = outcome
@@ -108,18 +131,39 @@ package struct Fairness {
         run.wait(options.stallMax) { run.counters.received >= sent }
     }
 
-    private func measure(_ run: LoadRun) -> RunEnd {
+    /// Runs one phase. `meanwhile` is called repeatedly, to keep the aggressor going.
+    private func measure(
+        _ run: LoadRun, _ isNoisy: Bool, _ findings: inout Findings, meanwhile: () -> Void
+    ) -> RunEnd {
+        func wait(_ limit: Duration, until condition: () -> Bool = { false }) {
+            run.wait(limit) {
+                meanwhile()
+                return condition()
+            }
+        }
+        run.close(Self.visitor, isAbrupt: false)
+        wait(options.settle)
+        let before = run.counters
+        run.open(Self.visitor, perSecond: 0)
         _ = run.takeSample()
         let broker = ProcessProbe(load.brokerPIDs)
         let (start, cpu) = (run.now, CPUSpan(of: broker))
         run.measure(from: start, until: start + options.phase)
-        run.wait(options.phase) { false }
+        wait(options.phase)
         let seconds = Double((run.now - start).nanoseconds) / 1e9
         let cores = cpu.elapsed().seconds / seconds
         // The slowest messages are still in flight, and they may be the ones that matter.
         run.wait(.milliseconds(5)) { false }
         waitForAll(run)
         let latency = run.takeSample()
+        if isNoisy { findings.noisy.add(latency) } else { findings.quiet.add(latency) }
+        wait(options.stallMax) {
+            run.counters.opened > before.opened || run.counters.openFailures > before.openFailures
+        }
+        if run.counters.opened == before.opened { findings.failedLogins += 1 }
+        if let admin = load.admin, admin.status("GET", "/readyz") != 200 {
+            findings.failedHealthChecks += 1
+        }
         var end = RunEnd()
         end.durationSeconds = options.phase.seconds
         end.received = latency.count
@@ -161,68 +205,5 @@ package struct Fairness {
         observer.began(
             "pair \(pair + 1) \(record.head.name): p50 \(half) us, p99 \(most) us, max "
                 + "\(Int(latency.max)) us of \(latency.count)")
-    }
-
-    /// The other tenant's clients.
-    private final class Aggressor {
-        private let run: LoadRun
-        private let load: LoadOptions
-        private let publishers: Int
-        private let perSecond: Double
-        /// Whether the publishers disconnect after each noisy phase. A throttled publisher's output
-        /// waits in the kernel, and closing the connection discards it.
-        private let disconnectsAfterPhase: Bool
-        private var isOpen = true
-
-        init?(
-            _ options: Options, _ load: LoadOptions, _ observer: any RunObserver
-        ) throws {
-            guard options.aggression != .none else { return nil }
-            var other = load
-            other.target.username = TextPattern("\(options.aggressor)/client")
-            if !options.noisyAddresses.isEmpty { other.target.addresses = options.noisyAddresses }
-            other.prefix = "\(load.prefix)-noisy"
-            other.qos = .atMostOnce
-            other.payloadBytes = options.noisyPayloadBytes
-            other.publishers = options.aggressors
-            other.subscribers = options.subscribers
-            let isFanOut = options.aggression == .fanOut
-            let shape: TrafficShape = isFanOut ? .fanOut : .pair
-            if isFanOut { other.topics = 1 }
-            // The policy applies to this thread and is inherited by the loops that it starts. The
-            // call has no effect where it is not permitted.
-            var priority = sched_param()
-            let scheduling = sched_getscheduler(0)
-            if options.usesIdleScheduling {
-                _ = sched_setscheduler(0, Fairness.idleScheduling, &priority)
-            }
-            defer { _ = sched_setscheduler(0, scheduling, &priority) }
-            self.load = other
-            run = try LoadRun(other.plan(shape.groups(other)))
-            publishers = 1
-            perSecond = options.noisyPerSecond
-            disconnectsAfterPhase = !isFanOut
-            try Opening(run, other).openAll(observer)
-        }
-
-        func begin(_ observer: any RunObserver) throws {
-            if !isOpen { try Opening(run, load).open(publishers) }
-            isOpen = true
-            run.publish(publishers, PublishRound(start: run.now, perSecond: perSecond))
-        }
-
-        func pause() {
-            run.pause(publishers)
-            guard disconnectsAfterPhase else { return }
-            Opening(run, load).close(publishers, isAbrupt: true)
-            isOpen = false
-        }
-
-        func finish(_ observer: any RunObserver) -> LoadOutcome {
-            let outcome = run.finish()
-            let counters = outcome.counters
-            observer.began("the aggressor sent \(counters.sent), received \(counters.received)")
-            return outcome
-        }
     }
 }
