@@ -6,8 +6,8 @@ import CLinux
 ///
 /// ```
 ///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
-///          -> timers -> TLS handshakes -> closed connections -> turnEnding -> push mail
-///          -> flush dirty sockets
+///          -> busy sockets -> timers -> TLS handshakes -> closed connections -> turnEnding
+///          -> push mail -> flush dirty sockets
 /// ```
 /// The loop is confined to the thread that created it, and calls its handler only on that thread.
 /// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
@@ -163,8 +163,11 @@ package final class EventLoop {
         // After a sleep the CPU caches are cold, so even a call that finds no work is costly.
         if !drained.isEmpty { reportDrained() }
         if !datagramSockets.isEmpty { readRemainingDatagrams() }
+        state.pointee.reads.beginTurn(
+            bytesIn: state.pointee.counters.bytesIn, budget: options.busyBytesPerTurn)
         handleEvents()
         if !ready.isEmpty { handleReady() }
+        if !busy.isEmpty { readBusy() }
         fireTimers()
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
@@ -178,7 +181,8 @@ package final class EventLoop {
 
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
-        wantsTurn || isStopping || !ready.isEmpty || !dirty.isEmpty || !drained.isEmpty
+        wantsTurn || isStopping || !state.pointee.reads.isEmpty || !dirty.isEmpty
+            || !drained.isEmpty
             || !closing.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
     }
 
@@ -330,14 +334,22 @@ package final class EventLoop {
     /// backpressure: they should reject work instead of sending `worker` more requests.
     package func mailBacklog(to worker: WorkerIndex) -> Int { mailbox.backlog(to: worker) }
 
+    /// The number of bytes for `worker` that it has not handled yet, in the ring or held back.
+    package func mailInTransit(to worker: WorkerIndex) -> Int { mailbox.inTransit(to: worker) }
+
     private func drainMail() {
         for sender in 0..<mailbox.workers {
-            // Take at most one full ring's worth, so that a busy sender cannot starve the loop.
+            // Limit blocks and bytes, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
-            while budget > 0, let block = mailbox.pop(from: sender) {
+            var bytes = 0
+            while budget > 0, bytes < options.mailBytesPerTurn,
+                let block = mailbox.pop(from: sender)
+            {
                 budget -= 1
+                bytes &+= block.count
                 counters.mailBlocksIn += 1
                 handler?.mail(block.bytes, from: WorkerIndex(UInt16(sender)))
+                mailbox.recordHandled(block.count, from: sender)
                 pool.give(block.base, capacity: block.capacity)
             }
         }
@@ -347,7 +359,7 @@ package final class EventLoop {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
         var woken: UInt64 = 0
-        mailbox.push(&counters) { target in
+        mailbox.push(ringBytesMax: options.mailRingBytes, &counters) { target in
             if target != own, handles[target].wake() { woken += 1 }
         }
         counters.wakesSent += woken

@@ -72,4 +72,8 @@ final class AuthDispatcher: Sendable {
         guard hasAuthoriser else { return 0 }
         return builtIn?.epoch ?? authoriser?.epoch ?? 0
     }
+
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
+    }
 }

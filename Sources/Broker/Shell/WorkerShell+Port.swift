@@ -72,6 +72,8 @@ extension WorkerShell {
 
     func resumeInput(_ connection: ConnectionKey) { loop.resumeReading(id(connection)) }
 
+    func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
+
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {
         // A WebSocket's input also holds the frame headers between the pieces of a packet, at most
         // a quarter of its size.
@@ -87,6 +89,12 @@ extension WorkerShell {
             : links?.backlog(to: address.node) ?? 0
     }
 
+    func mailInTransit(to address: WorkerAddress) -> Int {
+        address.node == options.node
+            ? loop.mailInTransit(to: address.worker)
+            : links?.backlog(to: address.node) ?? 0
+    }
+
     // MARK: Access
 
     func permissions(for client: ClientIdentity) -> Permissions {
@@ -94,6 +102,10 @@ extension WorkerShell {
     }
 
     var authoriserEpoch: UInt64 { access.authoriserEpoch }
+
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        access.restrictedTenants(since: epoch)
+    }
 
     func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64

@@ -19,6 +19,8 @@ package final class RigPort: WorkerPort {
         package var output: [UInt8] = []
         package var inputLimit = Int.max
         package var isPaused = false
+        /// The input waits, as it does on a loop that is busy with other connections.
+        package var isReadDelayed = false
         /// The worker has closed the connection. The rig confirms the close in the next turn.
         package var isClosing = false
         /// The client has disconnected. The worker is notified in the next turn.
@@ -50,6 +52,8 @@ package final class RigPort: WorkerPort {
     package private(set) var isNodeFenced = false
     /// The mail backlog to other workers that is reported to this worker, in bytes.
     package var backlog = 0
+    /// The mail that other workers have not handled yet, as reported to this worker, in bytes.
+    package var unhandledMail = 0
     private var random: SeededRandom
     private let lateResponsePercent: Int
     private let authenticator: (any Authenticator)?
@@ -184,11 +188,16 @@ package final class RigPort: WorkerPort {
         self[connection]?.isPaused = false
     }
 
+    package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {
+        self[connection].map { $0.isReadDelayed && !$0.input.isEmpty } ?? false
+    }
+
     package func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {
         self[connection]?.inputLimit = byteCount
     }
 
     package func backlog(to address: WorkerAddress) -> Int { backlog }
+    package func mailInTransit(to address: WorkerAddress) -> Int { unhandledMail }
 
     package func nodeWasFenced() { isNodeFenced = true }
     package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {}
@@ -200,6 +209,10 @@ package final class RigPort: WorkerPort {
     }
 
     package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
+
+    package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
+    }
 
     package func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64

@@ -89,8 +89,7 @@ extension Worker {
         if session.pointee.access?.permissions != nil,
             let will = session.pointee.cold?.handshake.packet?.will, permitsWill(will, session)
         {
-            let topic = String(decoding: will.topic, as: UTF8.self)
-            actions.append(.publish(topic: topic, qos: will.qos.rawValue, retain: will.retain))
+            actions.append(AccessAction(will))
         }
         let authorization = queryAuthorizer(actions, .connect, session)
         if authorization.waiting == 0 {
@@ -157,15 +156,7 @@ extension Worker {
         return !access.asksDeliveries || isAllowedNow(action, access, session)
     }
 
-    func authorizeWillNow(
-        _ will: WillMessage, _ access: AccessState, _ session: SessionHandle
-    ) -> Bool {
-        let topic = String(decoding: will.topic, as: UTF8.self)
-        return isAllowedNow(
-            .publish(topic: topic, qos: will.qos.rawValue, retain: will.retain), access, session)
-    }
-
-    private func isAllowedNow(
+    func isAllowedNow(
         _ action: AccessAction, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
         // No authorization has the number 0, so a late response to this token is ignored.
@@ -182,9 +173,13 @@ extension Worker {
         _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose, _ session: SessionHandle
     ) -> PendingAuthorization {
         let authorization = PendingAuthorization(session.ref, purpose, actions)
-        let identity = identity(session)
+        var identity = identity(session)
+        if purpose != .standing { identity.cancellation = authorizations.requests.next }
         authorizations.begin(authorization, &timers, now: now) { action, token in
             port.authorize(action, of: identity, token: token)
+        }
+        if purpose != .standing, authorization.waiting > 0 {
+            authorizations.requests.wait(session.index)
         }
         return authorization
     }
@@ -204,6 +199,7 @@ extension Worker {
 
     private func authorizationFinished(_ authorization: PendingAuthorization) {
         withSession(authorization.session) { session in
+            if authorization.purpose != .standing { authorizations.requests.end(session.index) }
             switch authorization.purpose {
             case .connect: connectAuthorizationCompleted(authorization, session)
             case .standing: reauthorizationCompleted(authorization, session)

@@ -6,9 +6,9 @@ import Policy
 /// directly on bytes. An authorizer that decides each action individually is queried; see
 /// `Worker+AccessChecks`.
 ///
-/// Rules can change while sessions are connected. The worker then re-authorizes its sessions in a
-/// sweep, some in each turn. A session that sends or receives before the sweep reaches it is
-/// re-authorized at that moment.
+/// Rules can change while sessions are connected. The worker then re-authorizes the sessions of the
+/// tenants concerned in a sweep, some in each turn. A session that sends or receives before the
+/// sweep reaches it is re-authorized at that moment.
 extension Worker {
     // MARK: Loading permissions
 
@@ -49,6 +49,14 @@ extension Worker {
 
     // MARK: Checks
 
+    /// Counts one check against the connection whose packet has caused it.
+    @inline(__always)
+    private func chargeCheck(of permissions: CompiledPermissions) {
+        if authorizations.ruleBudget.spend(permissions.indexCost), let reading = input.reading {
+            yieldInput(sessions[reading])
+        }
+    }
+
     /// Returns nil if the client may publish this packet.
     @inline(__always)
     func accessRefusal(
@@ -65,6 +73,7 @@ extension Worker {
         guard let access = session.pointee.access else { return nil }
         let name = UnsafeRawBufferPointer(rebasing: topic[2...])
         if let permissions = access.permissions, !permissions.allowsEveryPublish {
+            chargeCheck(of: permissions)
             let isAllowed = access.withIdentity(
                 of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
             ) {
@@ -91,6 +100,7 @@ extension Worker {
         guard let access = session.pointee.access, let permissions = access.permissions else {
             return true
         }
+        chargeCheck(of: permissions)
         return access.withIdentity(
             of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
         ) {
@@ -128,6 +138,7 @@ extension Worker {
         guard let permissions = access.permissions else {
             return !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
         }
+        chargeCheck(of: permissions)
         let topic = RawSpan(_unsafeBytes: message.topicName)
         return access.withIdentity(
             of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
@@ -140,7 +151,7 @@ extension Worker {
     func permitsWill(_ will: WillMessage, _ session: SessionHandle) -> Bool {
         guard let access = session.pointee.access else { return true }
         guard let permissions = access.permissions else {
-            return !access.isAsked || authorizeWillNow(will, access, session)
+            return !access.isAsked || isAllowedNow(AccessAction(will), access, session)
         }
         return will.topic.withRawSpan { topic in
             access.withIdentity(of: session, tenant: tenants.nameBytes(of: session.pointee.tenant))
@@ -165,19 +176,32 @@ extension Worker {
 
     @inline(__always)
     func noticeChangedRules() {
-        authorizations.observe(rulesEpoch: withPort { $0.authoriserEpoch })
+        let epoch = withPort { $0.authoriserEpoch }
+        guard epoch != authorizations.rulesEpoch else { return }
+        let changed = port.restrictedTenants(since: authorizations.rulesEpoch)
+        let slots = changed?.compactMap { tenants.slot(of: $0) }
+        authorizations.observe(rulesEpoch: epoch, for: slots)
     }
 
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more
     /// work is ready.
     func refreshPermissions() -> Bool {
+        authorizations.ruleBudget.endTurn()
         noticeChangedRules()
         guard authorizations.isReauthorizing else { return false }
-        var budget = WorkerLimits.reauthorizedPerTurn
-        while budget > 0, let index = authorizations.nextSession(in: sessions) {
+        var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
+        while budget > 0, skipped < AuthorizationTracker.skippedPerTurn,
+            let index = authorizations.nextSession(in: sessions)
+        {
             let session = sessions[index]
+            guard authorizations.concerns(session) else {
+                skipped += 1
+                continue
+            }
             budget -= 1 + min(session.pointee.filters.count, WorkerLimits.reauthorizedFiltersMax)
             reauthorize(session)
+            let cost = session.pointee.access?.permissions?.indexCost ?? 0
+            if authorizations.ruleBudget.spend(cost * (1 + session.pointee.filters.count)) { break }
         }
         authorizations.pauseScan(cellCount: sessions.cellCount)
         return authorizations.isReauthorizing
@@ -219,7 +243,7 @@ extension Worker {
     /// Applies the current rules to the session if the sweep has not reached it yet. Returns false
     /// if they do not allow it to be connected; the sweep will then disconnect it.
     private func isUpToDate(_ session: SessionHandle) -> Bool {
-        guard authorizations.isStale(session.index) else { return true }
+        guard authorizations.isStale(session) else { return true }
         guard refetch(session) else { return false }
         authorizations.markRefreshed(session.index)
         return true

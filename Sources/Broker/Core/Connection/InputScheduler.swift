@@ -27,8 +27,12 @@ struct InputScheduler {
     private var deliveredBefore: UInt64 = 0
     private var waitingForTurn: [SessionRef] = []
     private var waitingForRoutes: [SessionRef] = []
+    var mail: MailBackpressure
+    /// The filters that are being changed, and the connections whose next packet changes more.
+    var subscribing = TenantWindows<SessionRef>(limit: WorkerLimits.subscribingFiltersMax)
 
-    init(turnDeliveries: Int) {
+    init(turnDeliveries: Int, node: NodeID) {
+        mail = MailBackpressure(node: node)
         self.turnDeliveries = UInt64(turnDeliveries)
         quantum = UInt64(turnDeliveries)
     }

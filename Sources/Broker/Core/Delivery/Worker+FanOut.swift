@@ -25,6 +25,7 @@ extension Worker {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        var isQueued = false
         if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
@@ -32,16 +33,10 @@ extension Worker {
                 plan, publisherHash: message.publisherHash,
                 tenant: tenants.nameBytes(of: message.tenant)
             )
-            var list = receiverList
-            receiverList = []
-            while let receiver = receivers.next() { list.append(receiver) }
-            limitFanOut(&list, message)
-            metrics.storedOut &+= UInt64(list.count)
-            store(&message, list, origin.outboxSource, &progress)
-            if list.count <= WorkerLimits.keptReceiversMax {
-                list.removeAll(keepingCapacity: true)
-                receiverList = list
-            }
+            isQueued =
+                plan.stored.count > fanOuts.stored.queueAbove
+                && queuesStored(&message, plan, receivers, &progress)
+            if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
         }
         for address in plan.addresses { send(&message, plan, to: address, &progress) }
         if !plan.ownTokens.isEmpty, isNew(origin),
@@ -62,8 +57,9 @@ extension Worker {
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
             // The groups' inboxes may be in different ranges, and one client may be a member of
-            // several groups.
+            // several groups. A queued message has not proposed its inserts yet.
             task.holdsLane = progress.tracker != nil && plan.hasSeveralUnorderedGroups
+            if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }
         }
     }
@@ -270,7 +266,10 @@ extension Worker {
         block.bytes.append(bigEndian: UInt16(truncatingIfNeeded: tokens.count))
         for token in tokens { block.bytes.append(bigEndian: token) }
         write(&block.bytes)
-        block.bytes.patch(bigEndian: UInt32(block.bytes.count - start - 4), at: start)
+        let size = block.bytes.count - start - 4
+        block.bytes.patch(bigEndian: UInt32(size), at: start)
+        block.uncheckedBytesLeft &-= size
+        if block.uncheckedBytesLeft < 0 { pauseIfMailBehind(block, size: size) }
         guard progress.waits else { return }
         if let message {
             awaited.append(track(&progress), to: address, returning: message)

@@ -72,6 +72,15 @@ enum Operation {
     case admin(AdminTask)
     /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
+
+    /// Whether a client waits for this step of a SUBSCRIBE or UNSUBSCRIBE. A full queue to the
+    /// range does not refuse it, because `InputScheduler.subscribing` bounds such commands.
+    var isSubscriptionChange: Bool {
+        if case .route = self { return true }
+        if case .storedSubscription = self { return true }
+        if case .groupJoin = self { return true }
+        return false
+    }
 }
 
 /// The source of a publish, which is notified of its outcome.
@@ -172,6 +181,8 @@ final class InsertTask {
     var returning: GroupReturn?
     /// The diversion round that counts this insert until its response arrives.
     var diversionRound: GroupDiversion.Round?
+    /// The insert's share of its tenant's window; see `StoredFanOuts`.
+    var charge = WindowCharge.none
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
         self.tenant = tenant

@@ -21,6 +21,7 @@ extension Worker: CommandSplitter {
                     receivers: whole.receivers.chosen(share.receivers))
                 task.isShared = whole.isShared
                 if commands.isEmpty {
+                    task.charge = whole.charge
                     operations.replace(token, with: .insert(task))
                     cut.token = token
                 } else {

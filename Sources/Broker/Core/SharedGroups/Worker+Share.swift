@@ -13,6 +13,10 @@ import Policy
 /// | `$share`, in `ClusterWideSharedGroups` | the same, on any node |
 /// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
+/// If every member with room on this node has a backlog (`MemberBacklog`), a member on another node
+/// that has none gets the message directly. The group's inbox would serve as well, but a busy
+/// publisher never returns from that slower path.
+///
 /// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
 /// leader knows which persistent members are online. If a member on another worker has gone, that
 /// worker returns the message, which then goes into the group's inbox. The same happens if the
@@ -53,7 +57,7 @@ extension Worker {
             // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
             return nextMember(.atMostOnce, message.tenant, plan, index)
-                ?? fallbackMember(plan, group)
+                ?? plan.fallbackMember(of: group, &random)
         }
         if progress.origin.mayRepeat(message.qos)
             || groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
@@ -61,14 +65,6 @@ extension Worker {
             return nil
         }
         return nextMember(message.qos, message.tenant, plan, index)
-    }
-
-    /// Picks a random member for a QoS 0 message when no member in the rotation has room. Prefers a
-    /// member on another node.
-    private func fallbackMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
-        let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
-        let position = first + random.below(Int(group.transientCount) - first)
-        return plan.members[Int(group.firstMember) + position]
     }
 
     private func storeForGroup(
@@ -150,10 +146,12 @@ extension Worker {
         let group = plan.groups[index]
         let staysHere =
             group.nodeCount != group.transientCount && group.nodeCount > 0
-            && !isClusterWide(plan.string(group.name), tenant)
+            && !tenants.isClusterWide(plan.string(group.name), tenant)
         let near = Int(staysHere ? group.nodeCount : group.transientCount)
         let count = near + Int(group.memberCount - group.transientCount)
         let first = plan.groups[index].turn.first(of: count, now: now)
+        var chosen: (position: Int, member: PlanMember)?
+        var isBacklogged = false
         for step in 0..<count {
             let position = (first + step) % count
             guard position < near else { return (position, count, nil) }
@@ -162,22 +160,38 @@ extension Worker {
             if member.address == address ? !hasRoom(token, qos) : groupOrder.isBusy(member) {
                 continue
             }
-            let needsLease = member.address != address && qos != .atMostOnce && token.hasSmallWindow
-            return (position, count, needsLease ? nil : member)
+            isBacklogged = staysHere && qos != .atMostOnce && hasBacklog(member)
+            if !isBacklogged || chosen == nil { chosen = (position, member) }
+            if !isBacklogged { break }
         }
-        return (first, count, nil)
+        guard let (position, nearest) = chosen else { return (first, count, nil) }
+        let idle = isBacklogged ? groupOrder.idleMemberOnOtherNode(plan, group, &random) : nil
+        let member = idle ?? nearest
+        let needsLease =
+            member.address != address && qos != .atMostOnce
+            && FilterToken(member.token).hasSmallWindow
+        return (position, count, needsLease ? nil : member)
     }
 
-    /// Called only for groups that have members both on this node and on other nodes.
     @inline(never)
-    private func isClusterWide(_ name: UnsafeRawBufferPointer, _ tenant: TenantSlot) -> Bool {
-        tenants[tenant].pointee.settings.clusterWideGroups.contains(name)
+    private func hasBacklog(_ member: PlanMember) -> Bool {
+        guard member.address == address else { return groupOrder.hasBacklog(member) }
+        guard let subscriber = filters.subscribers(FilterToken(member.token)).first else {
+            return false
+        }
+        let session = sessions[subscriber.session]
+        return session.pointee.cold?.share?.backlog.exists(session, now: now) == true
     }
 
     private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return false }
         let session = sessions[subscriber.session]
         guard session.pointee.phase == .live, !session.pointee.isOutputFull else {
+            return false
+        }
+        if session.pointee.flags.contains(.checksDelivery),
+            session.pointee.cold?.share?.isRevoked(slot: token.slot) == true
+        {
             return false
         }
         if qos == .atMostOnce { return true }
@@ -216,10 +230,14 @@ extension Worker {
                 group: SessionName(tenant: tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
+        var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
+        if sendBuffer.versions.active >= .isolation {
+            identifiers.append(OrderedGroupMark.of(name))
+        }
         let receiver = StoredReceiver(
             clientID: plan.string(member.clientID), incarnation: member.incarnation,
             maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
-            subscriptionIDs: member.subscriptionID == 0 ? [] : [member.subscriptionID])
+            subscriptionIDs: identifiers)
         storeShared(&message, receiver, source, &progress, returning: returned)
     }
 
@@ -248,7 +266,7 @@ extension Worker {
         if !progress.waits, isCrowded(member.address) {
             return dropBeforeReceivers(.mailboxFull, message, 1)
         }
-        let isOrdered = groupID.count > 2 && groupID[2] == UInt8(ascii: "o")
+        let isOrdered = InboxKeys.isOrderedGroup(groupID)
         // A QoS 2 message that the member may have received must not go to another member
         // [MQTT-4.8.2-5].
         let mayReturn = member.address.node != address.node && message.qos == .atLeastOnce
@@ -285,15 +303,13 @@ extension Worker {
             var message = Message(record: record, tenant: TenantSlot(0))
             let isDelivered = deliverToMember(&message, FilterToken(token), mayQueue: true)
             guard isAwaited else {
-                if !isDelivered {
-                    returnUnlogged(record, UnsafeRawBufferPointer(rebasing: bytes[name.range]))
-                }
+                if !isDelivered { returnUnlogged(record, [UInt8](bytes[name.range])) }
                 return
             }
-            if isDelivered {
-                if !isOrdered { announceIfBusy(FilterToken(token), to: sender) }
-                return acknowledgeDelivery(.now, to: sender)
+            if !isOrdered {
+                announceIfBusy(FilterToken(token), to: sender, isDelivered: isDelivered)
             }
+            if isDelivered { return acknowledgeDelivery(.now, to: sender) }
             metrics.deliveriesReturned &+= 1
             // Acknowledge earlier deliveries first, because the sender matches acknowledgements by
             // counting.
@@ -308,14 +324,14 @@ extension Worker {
         }
     }
 
-    /// Passes a QoS 0 message that a member can no longer take to its group, once. The group either
+    /// Passes a QoS 0 message that a member cannot take to its group. The group either
     /// delivers it or drops and counts it.
-    private func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: UnsafeRawBufferPointer) {
+    func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: [UInt8]) {
         var message = Message(record: record, tenant: TenantSlot(0))
-        guard let tenant = tenantSlot(of: message) else { return }
+        guard let tenant = tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         var progress = FanOutProgress(origin: .none, waits: false)
-        storeForGroup(&message, [UInt8](group), .none, &progress)
+        storeForGroup(&message, group, .none, &progress)
     }
 
     /// Handles a delivery that another worker has returned. The message goes into the group's
@@ -353,7 +369,7 @@ extension Worker {
     private func returnToGroup(
         _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
     ) {
-        guard let tenant = tenantSlot(of: message) else { return }
+        guard let tenant = tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         let publish = trackers[tracker]
         if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
@@ -363,13 +379,6 @@ extension Worker {
         var progress = FanOutProgress(origin: publish.pointee.origin, waits: true)
         progress.tracker = tracker
         storeForGroup(&message, groupID, progress.origin, &progress)
-    }
-
-    /// The slot of the tenant that is named in a message's record.
-    func tenantSlot(of message: borrowing Message) -> TenantSlot? {
-        TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap {
-            tenants.register($0)
-        }
     }
 }
 

@@ -47,6 +47,7 @@ extension Worker {
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)
+        task.charge = input.subscribing.charge(task.entries.count, to: session.pointee.tenant)
         if session.pointee.windows.isStored {
             subscribeStored(task, session)
         } else {
@@ -146,7 +147,7 @@ extension Worker {
             : .invalidTopicFilter(filter: String(decoding: filter, as: UTF8.self))
         disconnect(
             session, code, .disconnect(event),
-            because: Self.filterRefusalCause(code, exhausted: nil))
+            because: EventCause.filterRefusal(code, exhausted: nil))
     }
 
     /// Reports the filters that the access rules denied.

@@ -64,6 +64,14 @@ struct TenantRegistry: ~Copyable {
         return slot
     }
 
+    /// Like `register`, for the tenant that is named in a message's record.
+    mutating func register(tenantOf message: borrowing Message) -> TenantSlot? {
+        guard let name = TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)) else {
+            return nil
+        }
+        return register(name)
+    }
+
     /// Whether the configuration allows clients of this tenant.
     func admits(_ name: TenantName) -> Bool { store.admits(name) }
 
@@ -84,6 +92,12 @@ struct TenantRegistry: ~Copyable {
 
     @inline(__always)
     func queuePolicy(_ slot: TenantSlot) -> SessionQueuePolicy { SessionQueuePolicy(cache[slot]) }
+
+    /// Whether `ClusterWideSharedGroups` names a group.
+    @inline(never)
+    func isClusterWide(_ group: UnsafeRawBufferPointer, _ slot: TenantSlot) -> Bool {
+        cache[slot].pointee.settings.clusterWideGroups.contains(group)
+    }
 
     func isDebugged(_ slot: TenantSlot) -> Bool {
         Int(slot.index) < cache.count && cache[slot].pointee.settings.debugModeEnabled
@@ -120,6 +134,15 @@ struct TenantRegistry: ~Copyable {
         let record = cache[slot]
         let limit = resource.limit(record.pointee.settings)
         return limit > 0 && record.pointee.account.used(resource) >= limit
+    }
+
+    /// How far the tenant's queues may grow. A tenant without a slot counts as having no usage.
+    func backlogAllowance(_ slot: TenantSlot?, _ space: NodeLoad.QueueSpace) -> BacklogAllowance {
+        guard let slot else { return BacklogAllowance(used: 0, quota: 0, space) }
+        let record = cache[slot]
+        return BacklogAllowance(
+            used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
+            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space)
     }
 
     /// Whether an embedding program has installed a throttler.

@@ -102,7 +102,7 @@ package final class Worker<Port: WorkerPort> {
     var merging = MergeTable()
     var awaited = AwaitedDeliveries()
     /// Messages with many receivers, which are delivered in slices; see `Worker+FanOutSlices`.
-    var fanOuts = FanOutQueues()
+    var fanOuts: FanOutQueues
     /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
     /// while `fanOuts` is not empty.
     var sliceAbove: Int
@@ -145,7 +145,8 @@ package final class Worker<Port: WorkerPort> {
         self.random = random
         timers = TimerWheel(now: parts.now)
         clock = TurnClock(now: parts.now, wallTime: parts.wallTime)
-        input = InputScheduler(turnDeliveries: options.fanOut.turnDeliveries)
+        input = InputScheduler(
+            turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node)
         output = OutputWriter(port)
         tenants = TenantRegistry(options, ledger: parts.usage)
         events = EventReporter(wanted: options.wantedEvents)
@@ -159,6 +160,7 @@ package final class Worker<Port: WorkerPort> {
         filters = FilterTable(seed: options.seed)
         routing = RouteResolver(address: options.address, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
+        fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
         admin.attach(to: self)
@@ -214,15 +216,17 @@ package final class Worker<Port: WorkerPort> {
         drainSome()
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
+        let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
         resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
+            || isStoring
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
         drainCompletions()
         if !refusedInserts.isEmpty { failRefusedInserts() }
         reviewInputGates()
-        let isReplaying = replays.hasLocalPages && advanceLocalReplays()
+        let isReplaying = replays.hasWaitingForTurn && advanceReplays()
         flushAcknowledgements()
         if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
@@ -246,7 +250,9 @@ package final class Worker<Port: WorkerPort> {
     package var nextDeadline: Instant {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
-            largePackets.nextReview,
+            largePackets.nextReview, input.mail.nextReview,
+            input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
+            fanOuts.stored.windows.nextDeadline(now: now),
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 

@@ -45,9 +45,18 @@ package enum WorkerLimits {
     /// The maximum number of control operations (claims, routes, attaches) that wait for a
     /// response.
     package static let operationsMax = 1 << 21
+    /// The number of filters that one tenant's SUBSCRIBE and UNSUBSCRIBE packets may have in
+    /// progress on a worker. Further packets wait in their connections.
+    package static let subscribingFiltersMax = 1_024
     /// Retained messages fetched in one page.
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20
+    /// The topics that all replays from local ranges may visit in one turn, and the visits that
+    /// each page costs in addition.
+    package static let replayVisitsPerTurn = 4_096
+    package static let replayPageVisits = 8
+    /// The number of wildcard pages that one tenant may have requested from other workers.
+    package static let replayQueriesMax = 128
     /// The maximum number of outbox sources that are remembered.
     package static let outboxQueuesMax = 65_536
     /// The number of outbox sources, in each of two generations, that are tracked to deduplicate
@@ -78,6 +87,10 @@ package enum WorkerLimits {
     package static let groupCreditMessages = 64
     package static let groupCreditMessagesMax = 640
     package static let groupCreditInterval = Duration.seconds(5)
+    /// A group member has a backlog if it has at least this many unacknowledged messages, and at
+    /// least as many as it finishes in this time.
+    package static let groupBacklogMessagesMin = 16
+    package static let groupBacklogTime = Duration.milliseconds(100)
     /// The maximum number of retry intervals that are skipped while an inbox is full: 6.4 s.
     package static let refusedPauseMax = 63
     /// The maximum number of messages of departed members that are in flight to one group's inbox.
@@ -130,11 +143,34 @@ package enum WorkerLimits {
     /// The overhead in bytes that is charged for a message delivered in slices, in addition to its
     /// record and its receiver list.
     package static let fanOutTaskBytes = 128
+    /// A message for at most this many persistent sessions is inserted even if its tenant's window
+    /// is full.
+    package static let storedAtOnceMax = 64
+    /// The bytes of insert commands that count as one entry of `FanOutLimits.storedWindow`.
+    package static let storedBytesPerEntry = 2 << 10
+    /// A message gets one more `FanOutLimits.storedSlice` per slice for each multiple of this size,
+    /// because every slice writes the message again.
+    package static let storedSliceBytes = 16 << 10
     /// The mail backlog to another worker, in bytes, above which no more mail is handed over.
     package static let mailBacklogMax = 32 << 20
     /// The mail backlog to another worker, in bytes, above which QoS 0 messages for it are dropped.
     /// Responses and leases wait behind this backlog.
     package static let crowdedBytes = 8 << 20
+    /// The bytes in transit to another loop, or to another node, above which publishers are paused.
+    /// Every tenant's mail waits behind them.
+    package static let loopMailWindow = 1 << 20
+    package static let linkMailWindow = 2 << 20
+    /// The bytes that each tenant may add to a full mail window before its publishers are paused.
+    package static let mailTenantShare = 64 << 10
+    /// The bytes of messages to one worker between two checks of its mail window.
+    package static let mailCheckBytes = 16 << 10
+    /// The interval at which a full mail window is checked while publishers wait for it.
+    package static let mailReviewInterval = Duration.milliseconds(1)
+    /// How long a window that does not open blocks a tenant. Its destination may be unreachable,
+    /// and the tenant's other work must not wait for that.
+    package static let windowBlockedMax = Duration.milliseconds(500)
+    /// The maximum number of connections that are resumed in one turn when a window opens.
+    package static let windowResumedPerTurn = 64
     /// The maximum size in bytes of a publish batch that is copied to a receiver at once. The
     /// receiver's output can exceed its limit by this much.
     package static let publishBatchBytesMax = 16 << 10

@@ -39,10 +39,17 @@ package protocol WorkerPort: AnyObject {
     /// resume.
     func pauseInput(_ connection: ConnectionKey)
     func resumeInput(_ connection: ConnectionKey)
+    /// Whether the client has sent bytes that wait for their turn to be read. May cost a system
+    /// call.
+    func hasUnreadInput(_ connection: ConnectionKey) -> Bool
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
-    /// The bytes of mail from earlier turns that the destination worker has not consumed yet.
+    /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring
+    /// to the destination is full or its node has not acknowledged them.
     func backlog(to address: WorkerAddress) -> Int
+    /// The bytes of mail from earlier turns that the destination has not handled yet, wherever they
+    /// are. For another node, this counts the mail to all its workers.
+    func mailInTransit(to address: WorkerAddress) -> Int
 
     /// The cluster has fenced this node's epoch. The node must start a new epoch before it can
     /// serve again.
@@ -58,6 +65,8 @@ package protocol WorkerPort: AnyObject {
     func permissions(for client: ClientIdentity) -> Permissions
     /// Increases when the access rules change.
     var authoriserEpoch: UInt64 { get }
+    /// The tenants whose rules have changed since `authoriserEpoch` was `epoch`, or nil for all.
+    func restrictedTenants(since epoch: UInt64) -> [TenantName]?
     /// Asks the authorizer whether a client may perform an action. Returns the verdict, or returns
     /// nil and calls the worker's `completeAuthorization(token)` in a later turn.
     func authorize(

@@ -1,167 +1,6 @@
 import Base
 import KV
 
-/// The online members of a shared group and the entries leased to them. This state exists only on
-/// the leader and is not replicated.
-final class GroupLeases {
-    /// A member that is online.
-    struct Member {
-        /// The name under which the member joined.
-        let name: [UInt8]
-        let address: WorkerAddress
-        /// The token of the member's connection, unique within its worker.
-        let token: UInt64
-        /// Determines which of two connections of the same member is newer.
-        let ownerEpoch: OwnerEpoch
-        /// The number of unacknowledged messages that the member may hold.
-        var credit: Int
-        /// The sequence numbers of the messages leased to the member.
-        var held: [UInt64] = []
-        /// The total size of those messages' records, in bytes.
-        var heldBytes = 0
-        /// The epoch of the fence that was being swept for the member's node when the member came
-        /// online. The member belongs to a later epoch.
-        var fenced: LivenessEpoch
-
-        var room: Int {
-            heldBytes < InboxLimits.groupLeaseBytesPerMember ? credit - held.count : 0
-        }
-    }
-
-    /// The members in the order in which they came online, except that removing one moves the last
-    /// member into its slot.
-    private(set) var members: [Member] = []
-    /// The index in `members` for each name. Used only for lookups and never iterated.
-    private var positions: [[UInt8]: Int] = [:]
-    /// The number of members that can accept another message.
-    private var withRoom = 0
-    /// For each leased entry, the name of its holder and its size in bytes. Used only for lookups
-    /// and never iterated.
-    private var holders: [UInt64: (name: [UInt8], byteCount: Int)] = [:]
-    /// Entries before this sequence number are leased, or are waiting for the member that has taken
-    /// them.
-    var nextUnleased: UInt64 = 0
-    var isReading = false
-    /// The round-robin position for messages that are not stored.
-    private var turn = 0
-
-    /// Returns the next online member in round-robin order, for a message that is not stored.
-    /// Returns nil if no member is online.
-    func nextOnline() -> Member? {
-        guard !members.isEmpty else { return nil }
-        turn = (turn + 1) % members.count
-        return members[turn]
-    }
-
-    /// Position of a member, if it is online.
-    func position(of name: [UInt8]) -> Int? { positions[name] }
-
-    func isLeased(_ sequence: UInt64) -> Bool { holders[sequence] != nil }
-
-    func holder(of sequence: UInt64) -> Member? {
-        guard let holder = holders[sequence], let at = positions[holder.name] else { return nil }
-        return members[at]
-    }
-
-    private func change(_ at: Int, _ body: (inout Member) -> Void) {
-        if members[at].room > 0 { withRoom -= 1 }
-        body(&members[at])
-        if members[at].room > 0 { withRoom += 1 }
-    }
-
-    func lease(_ entry: SessionQueue.Entry, to member: Int) {
-        let byteCount = Int(entry.byteCount)
-        holders[entry.sequence] = (members[member].name, byteCount)
-        change(member) {
-            $0.held.append(entry.sequence)
-            $0.heldBytes += byteCount
-        }
-    }
-
-    func end(_ sequence: UInt64) {
-        guard let holder = holders.removeValue(forKey: sequence), let at = positions[holder.name]
-        else { return }
-        change(at) { member in
-            if let held = member.held.firstIndex(of: sequence) { member.held.remove(at: held) }
-            member.heldBytes -= holder.byteCount
-        }
-    }
-
-    /// Cancels the lease of an entry that did not reach its member, so that the entry is leased
-    /// again.
-    func cancelLease(_ sequence: UInt64) {
-        end(sequence)
-        nextUnleased = min(nextUnleased, sequence)
-    }
-
-    /// Records that a member is online with the given credit. This replaces an earlier connection
-    /// of the same member.
-    func grant(
-        _ credit: Int, to name: [UInt8], _ address: WorkerAddress, token: UInt64,
-        ownerEpoch: OwnerEpoch,
-        fenced: LivenessEpoch
-    ) {
-        if let at = positions[name] {
-            if members[at].address == address, members[at].token == token {
-                return change(at) { $0.credit = credit }
-            }
-            if ownerEpoch < members[at].ownerEpoch { return }
-            remove(name)
-        }
-        positions[name] = members.count
-        members.append(
-            Member(
-                name: name, address: address, token: token, ownerEpoch: ownerEpoch, credit: credit,
-                fenced: fenced))
-        if credit > 0 { withRoom += 1 }
-        // Rescan from the start, because entries that this member has taken may have been skipped.
-        nextUnleased = 0
-    }
-
-    /// Removes the member of a closed connection, unless a newer connection has replaced it. Its
-    /// leased entries become available to other members.
-    func remove(_ address: WorkerAddress, token: UInt64) {
-        guard let gone = members.first(where: { $0.address == address && $0.token == token }) else {
-            return
-        }
-        remove(gone.name)
-    }
-
-    /// Removes a member. Its leased entries become available to other members.
-    func remove(_ name: [UInt8]) {
-        guard let at = positions.removeValue(forKey: name) else { return }
-        let gone = members[at]
-        let last = members.removeLast()
-        if at < members.count {
-            members[at] = last
-            positions[last.name] = at
-        }
-        if gone.room > 0 { withRoom -= 1 }
-        for sequence in gone.held {
-            holders[sequence] = nil
-            nextUnleased = min(nextUnleased, sequence)
-        }
-    }
-
-    /// Marks the persistent members on a fenced node as offline. They remain members of the group.
-    /// Transient members are removed from the group separately.
-    func removeStored(lostWith fence: InboxFence) {
-        let lost = members.filter {
-            $0.address.node == fence.node && $0.fenced < fence.epoch && InboxMember($0.name) == nil
-        }
-        for member in lost { remove(member.name) }
-    }
-
-    /// The index of the member with the most free credit, or nil if no member has any. The first
-    /// member wins a tie.
-    var best: Int? {
-        guard withRoom > 0 else { return nil }
-        var best = 0
-        for at in members.indices where members[at].room > members[best].room { best = at }
-        return best
-    }
-}
-
 /// Inboxes of shared groups. Messages that no member could accept are queued here and leased to
 /// members as credit becomes available.
 ///
@@ -172,6 +11,8 @@ final class GroupLeases {
 /// | 2, not taken | leased | to another member | |
 /// | 0 | sent round-robin to an online member, unlogged | | |
 /// | 0, stored | taken, durably | stays with the member | |
+///
+/// A message that a member may not read goes to another member; see `GroupLeases`.
 ///
 /// A member's name is opaque here. It identifies one incarnation of a session, so the leave of an
 /// earlier incarnation does not affect a later one.
@@ -328,7 +169,7 @@ extension InboxMachine {
     }
 
     func endLease(_ index: Int32, _ sequence: UInt64) {
-        sessions[index].pointee.leases?.end(sequence)
+        sessions[index].pointee.leases?.forget(sequence)
     }
 
     /// Handles `MessageKind.groupCredit`.
@@ -339,13 +180,17 @@ extension InboxMachine {
         guard index >= 0, sessions[index].pointee.kind == .group else { return }
         if credit.credit > 0 {
             guard extras(index).hasMember(credit.member) else { return }
-            let leases = sessions[index].pointee.leases ?? GroupLeases()
+            let leases =
+                sessions[index].pointee.leases
+                ?? GroupLeases(isOrdered: InboxKeys.isOrderedGroup(credit.group.clientID))
             sessions[index].pointee.leases = leases
             leases.grant(
                 min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member,
                 address,
                 token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
                 fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0))
+            let queue = sessions[index].pointee.queue
+            leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }
         } else {
             sessions[index].pointee.leases?.remove(address, token: credit.connectionToken)
         }
@@ -366,6 +211,11 @@ extension InboxMachine {
         }
         let incarnation = sessions[index].pointee.incarnation
         let name = name(index)
+        // The member returns a message that it may not read, unless it is flagged as a redelivery.
+        // If even this member is restricted, the message could otherwise circle for ever.
+        let flags = PushFlags(
+            qos: receiver.options.qos, retain: receiver.options.retain,
+            isRedelivery: member.level != .full, owesPubrel: false)
         output.sendBuffer.send(.groupPush, to: member.address) { writer in
             writer.append(InboxLimits.formatVersion)
             name.encode(into: &writer)
@@ -373,7 +223,7 @@ extension InboxMachine {
             writer.append(bigEndian: member.token)
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: UInt64(0))
-            writer.append(receiver.options.stored)
+            writer.append(flags.rawValue)
             writer.append(UInt8(0))
             writer.append(bytes32: record)
         }
@@ -382,8 +232,31 @@ extension InboxMachine {
     /// Leases queued entries, oldest first, to members with free credit, and then reads their
     /// messages.
     func dispatchGroup(_ index: Int32, _ output: MachineOutput) {
+        dropUnreadable(index, output)
         leaseNextPage(index, output)
         loadPagedEntries(index, output)
+    }
+
+    /// Proposes the removal of the entries that no member may read, and counts them as dropped.
+    private func dropUnreadable(_ index: Int32, _ output: MachineOutput) {
+        guard let leases = sessions[index].pointee.leases else { return }
+        let extras = extras(index)
+        let queue = sessions[index].pointee.queue
+        var rest = leases.takeUnreadable(memberCount: extras.members.count) {
+            extras.taker(of: $0)
+        }[...]
+        reportDropped(index, .notAuthorized, rest.count { queue?.index(of: $0) != nil }, output)
+        while !rest.isEmpty {
+            let name = name(index)
+            let entries = rest.prefix(InboxLimits.groupLeasesPerMember).map {
+                AcknowledgeCommand.Entry(sequence: $0, kind: .acknowledged)
+            }
+            rest = rest.dropFirst(entries.count)
+            let item = AcknowledgeCommand.Item(
+                clientID: name.clientID, ownerEpoch: .none, entries: entries)
+            let command = AcknowledgeCommand(tenant: name.tenant, items: [item])
+            propose(.acknowledge(command), for: index, output)
+        }
     }
 
     /// Leases a new entry without reading it from the store, if every earlier entry has been sent
@@ -395,7 +268,7 @@ extension InboxMachine {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
-            let best = leases.best
+            case .member(let best) = leases.candidate(for: entry.sequence)
         else { return false }
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
@@ -423,14 +296,21 @@ extension InboxMachine {
         else { return }
         var page = EntryPage()
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
-        while at < queue.entries.count, page.hasRoom {
+        scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
             if !entry.isRemoved, !leases.isLeased(entry.sequence) {
                 // A taken entry goes only to the member that took it. That member may not have the
                 // message yet.
-                let member =
-                    entry.isReleased ? taker(index, entry.sequence, leases) : leases.best
-                if member == nil, !entry.isReleased { break }
+                var member: Int?
+                if entry.isReleased {
+                    member = extras(index).taker(of: entry.sequence).flatMap(leases.position)
+                } else {
+                    switch leases.candidate(for: entry.sequence) {
+                    case .member(let best): member = best
+                    case .wait: break scan
+                    case .skip: break
+                    }
+                }
                 if let member, entry.isReleased || !isExpired(entry) {
                     leases.lease(entry, to: member)
                     add(entry, of: index, to: &page)
@@ -442,11 +322,6 @@ extension InboxMachine {
         guard !page.entries.isEmpty else { return }
         leases.isReading = true
         _ = read(index, page.keys, .group(page.entries), output)
-    }
-
-    /// Returns the index of the member that has taken an entry, if that member is online.
-    private func taker(_ index: Int32, _ sequence: UInt64, _ leases: GroupLeases) -> Int? {
-        extras(index).taker(of: sequence).flatMap { leases.position(of: $0) }
     }
 
     func completeGroupRead(

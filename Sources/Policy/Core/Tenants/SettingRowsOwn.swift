@@ -82,8 +82,9 @@ let apusSettingRows: [SettingRow] = [
     SettingRow(
         113, "TotalPersistentSessionSpaceBytes",
         .number(\.totalPersistentSessionSpaceBytes, 0...Int.max, unlimited: 0),
-        .bytes, .nextConnect,
-        "Maximum storage used by the tenant's persistent sessions."),
+        .bytes, .nextPacket,
+        "Maximum storage used by the tenant's persistent sessions and shared groups. Near it, the "
+            + "largest queues refuse messages first. At it, new persistent sessions are refused."),
     SettingRow(
         114, "TotalTransientSubscriptions",
         .number(\.totalTransientSubscriptions, 0...Int.max, unlimited: 0),
@@ -164,6 +165,11 @@ let apusSettingRows: [SettingRow] = [
         .number(\.totalRetainMatchBytesPerSecond, 0...Int.max, unlimited: 0),
         .bytesPerSecond, .nextPacket,
         "Maximum bytes of retained messages read per second for SUBSCRIBE."),
+    SettingRow(
+        180, "TotalStoredRecordBytes", .number(\.totalStoredRecordBytes, 0...Int.max, unlimited: 0),
+        .bytes, .nextPacket,
+        "Maximum memory of the tenant's stored users, rules, bans and API keys. The API refuses "
+            + "more with status 429. See Docs/TENANTS.md."),
     SettingRow(
         130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
         .none, .nextPacket,
