@@ -64,7 +64,7 @@ enum RuleEndpoint {
             throw .member("format", "one of apus, mosquitto")
         }
         let rules = StoredRules(tenant: tenant, format: format, text: body.text)
-        let (put, warnings) = try await SlowWork.run { () throws(Problem) in
+        let (put, warnings) = try await SlowWork.run(for: request.caller) { () throws(Problem) in
             let put = try StoredChange.checkedPut(rules, if: condition)
             return (put, (try? rules.table())?.warnings.messages ?? [])
         }

@@ -159,7 +159,7 @@ enum UserEndpoint {
             throw .member("password", "a string of 1 to \(passwordBytesMax) bytes")
         }
         let deadline = request.client.deadline
-        return try await SlowWork.run { () throws(Problem) in
+        return try await SlowWork.run(for: request.caller) { () throws(Problem) in
             // Under a flood of requests, do not hash for those that have already timed out.
             guard .now() < deadline,
                 let entry = PasswordEntry.make(
