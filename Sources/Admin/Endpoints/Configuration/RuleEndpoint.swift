@@ -64,9 +64,12 @@ enum RuleEndpoint {
             throw .member("format", "one of apus, mosquitto")
         }
         let rules = StoredRules(tenant: tenant, format: format, text: body.text)
-        let (put, warnings) = try await SlowWork.run(for: request.caller) { () throws(Problem) in
+        let caller = request.caller
+        let (put, warnings) = try await SlowWork.run(for: caller) { () throws(Problem) in
             let put = try StoredChange.checkedPut(rules, if: condition)
-            return (put, (try? rules.table())?.warnings.messages ?? [])
+            let table = try? rules.table()
+            try checkCost(table?.comparisonsMax ?? 0, caller)
+            return (put, table?.warnings.messages ?? [])
         }
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {
@@ -75,6 +78,17 @@ enum RuleEndpoint {
         var view = View(rules, applied.revision)
         view.warnings = warnings.isEmpty ? nil : warnings
         return applied.response(view)
+    }
+
+    /// All tenants share the loops that evaluate rules, so a tenant cannot store slow ones.
+    private static func checkCost(_ comparisons: Int, _ caller: Caller) throws(Problem) {
+        let limit = StoredLimits.tenantRuleComparisonsMax
+        guard let tenant = caller.tenant, comparisons > limit else { return }
+        throw Problem(
+            .forbidden, "tenantForbidden",
+            "one check of these rules can take \(comparisons) comparisons, and a key of tenant "
+                + "'\(tenant)' may store rules with up to \(limit); merge deny rules and "
+                + "overlapping filters with wildcards, or use a key that has no tenant")
     }
 
     static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
