@@ -72,6 +72,8 @@ extension AdminRequest {
 
     /// Applies a batch. Returns nil if one of its conditions does not hold.
     func change(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
+        let (store, growth) = (configurationStore, try admit(batch))
+        defer { store.finish(growth) }
         let response = await client.ask(.changeConfiguration(batch), .any(0))
         if case .refused(let failure) = response { throw Problem(changeRefused: failure) }
         guard case .configurationChanged(let outcome) = response else {
@@ -86,6 +88,14 @@ extension AdminRequest {
             throw .quota(
                 "the limit of \(StoredLimits.countMax(of: kind)) records of kind '\(kind)' or of "
                     + "\(StoredLimits.bytesMax >> 30) GiB in total is reached; delete some")
+        }
+    }
+
+    private func admit(_ batch: [StoredChange]) throws(Problem) -> StoredQuota.Growth {
+        do {
+            return try configurationStore.admit(batch, isTenantKey: caller.tenant != nil)
+        } catch {
+            throw .quota(error.text)
         }
     }
 
