@@ -7,8 +7,13 @@ package enum AdminLimits {
     /// queue.
     package static let connectionsMax = 256
     package static let backlog = 256
-    /// The maximum number of API requests in flight. Further ones get status 503.
+    /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
+    /// cluster's administrators, for metrics, and of all others. Further ones get status 503.
     package static let requestsMax = 64
+    package static let metricsRequestsMax = 32
+    package static let sharedRequestsMax = 128
+    /// Below `connectionsMax`, so that some connections are always idle.
+    package static let allRequestsMax = requestsMax + metricsRequestsMax + sharedRequestsMax
     /// The maximum total size and number of the header fields of one request.
     package static let headerBytesMax = 16 << 10
     package static let headerFieldsMax = 100
@@ -18,10 +23,10 @@ package enum AdminLimits {
     package static let cursorBytesMax = 176 << 10
     /// The HTTP decoder's size limit for the target and the header fields together.
     package static let headBytesMax = targetBytesMax + cursorBytesMax + headerBytesMax
-    /// The maximum number of concurrent requests with a body larger than `largeBodyBytes`. Further
-    /// ones get status 503.
-    package static let largeBodiesMax = 8
-    package static let largeBodyBytes = 1 << 20
+    /// The maximum size of the bodies in one pool of `RequestSlots`, not counting the first
+    /// `smallBodyBytes` of each. A request that exceeds it gets status 503.
+    package static let openBodyBytesMax = 64 << 20
+    package static let smallBodyBytes = 64 << 10
     /// The request timeout, from the end of the request head to the end of the response.
     package static let requestTime = Duration.seconds(15)
     /// A connection is closed if it sends no complete request head for this long.
@@ -48,7 +53,7 @@ package enum AdminLimits {
     /// The pause between two attempts during those waits.
     package static let pollInterval = Duration.milliseconds(50)
     /// How long one pre-splitting request starts splits, and how many it runs at once. With
-    /// `requestsMax` requests, that stays below `NodeRequestLimits.openMax`.
+    /// `allRequestsMax` requests, that stays below `NodeRequestLimits.openMax`.
     package static let presplitTime = Duration.seconds(5)
     package static let presplitConcurrency = 8
     /// The maximum nesting depth of a JSON document.

@@ -9,8 +9,7 @@ import Policy
 package final class AdminState: Sendable {
     private struct Counts {
         var requests = 0
-        var open = 0
-        var largeBodies = 0
+        var slots = RequestSlots()
     }
 
     package let version: String
@@ -51,30 +50,25 @@ package final class AdminState: Sendable {
     /// `requestCount` is the number of requests since the start. `openCount` is the number in
     /// flight.
     package var requestCount: Int { counts.withLock { $0.requests } }
-    package var openCount: Int { counts.withLock { $0.open } }
+    package var openCount: Int { counts.withLock { $0.slots.openCount } }
 
-    /// Counts a request. Returns false if the limit of requests in flight is reached.
-    func begin() -> Bool {
+    /// Counts a request. Returns false if its owner may have no more requests in flight.
+    func begin(_ owner: RequestSlots.Owner) -> Bool {
         counts.withLock { counts in
             counts.requests += 1
-            guard counts.open < AdminLimits.requestsMax else { return false }
-            counts.open += 1
-            return true
+            return counts.slots.begin(owner)
         }
     }
 
-    func end() { counts.withLock { $0.open -= 1 } }
-
-    /// Counts a request with a large body. Returns false if the limit of such requests is reached.
-    func beginLargeBody() -> Bool {
-        counts.withLock { counts in
-            guard counts.largeBodies < AdminLimits.largeBodiesMax else { return false }
-            counts.largeBodies += 1
-            return true
-        }
+    /// Counts more of a request's body. Returns false if there is no room for it.
+    func receive(_ byteCount: Int, for owner: RequestSlots.Owner) -> Bool {
+        let limit = bodyBytesMax
+        return counts.withLock { $0.slots.receive(byteCount, for: owner, bodyBytesMax: limit) }
     }
 
-    func endLargeBody() { counts.withLock { $0.largeBodies -= 1 } }
+    func end(_ owner: RequestSlots.Owner, byteCount: Int) {
+        counts.withLock { $0.slots.end(owner, byteCount: byteCount) }
+    }
 
     /// Returns a loop's current metrics (`told`), or its last known metrics if it did not respond.
     /// Without this fallback, summed counters would drop and then rise again. Returns nil if the

@@ -106,12 +106,12 @@ struct ProblemTests {
     @Test("concurrent large bodies are limited, and small ones are still served")
     func largeBodies() throws {
         let rig = try AdminRig(bodyBytesMax: 4 << 20)
-        let padding = String(repeating: " ", count: AdminLimits.largeBodyBytes + 1)
+        let padding = String(repeating: " ", count: 3 << 20)
         func publish(_ prefix: String) -> Int? {
             rig.request("POST", "/api/v1/publish", json: prefix + #"{"topic":"a"}"#)?.status
         }
         var held: [HTTPConnection] = []
-        // A held upload may itself be rejected while a probe occupies the last slot.
+        // A held upload may itself be rejected while a probe takes the last room.
         let isFull = Patience.waits {
             let connection = HTTPConnection(port: rig.httpPort)
             connection.send(
@@ -121,7 +121,7 @@ struct ProblemTests {
             held.append(connection)
             return publish(padding) == 503
         }
-        #expect(isFull && held.count >= AdminLimits.largeBodiesMax)
+        #expect(isFull && held.count >= AdminLimits.openBodyBytesMax / 2 / padding.utf8.count)
         #expect(publish("") == 200)
         held = []
         #expect(Patience.waits { publish(padding) == 200 })

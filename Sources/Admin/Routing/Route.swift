@@ -50,6 +50,8 @@ package struct Route: Sendable {
             || method == "POST" && (path == "/pub" || path == "/retain")
     }
 
+    var isMetrics: Bool { path == "/metrics" || path == "/api/v1/cluster/metrics" }
+
     /// The segments of the path template, with nil for each parameter.
     var pattern: [String?] {
         path.split(separator: "/").map { $0.hasPrefix("{") ? nil : String($0) }

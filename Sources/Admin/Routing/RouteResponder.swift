@@ -58,15 +58,17 @@ struct RouteResponder: HTTPResponder {
             // The body stays unread.
             throw error.endingConnection
         }
-        guard state.begin() else { throw Problem.busy.endingConnection }
-        defer { state.end() }
-        var isLarge = false
-        defer { if isLarge { state.endLargeBody() } }
-        return try await handle(try await body(of: request, isLarge: &isLarge))
+        let owner = RequestSlots.Owner(caller, route)
+        guard state.begin(owner) else { throw Problem.busy.endingConnection }
+        var counted = 0
+        defer { state.end(owner, byteCount: counted) }
+        return try await handle(try await body(of: request, for: owner, counted: &counted))
     }
 
-    /// Reads the body. Sets `isLarge` once the request counts towards `AdminLimits.largeBodiesMax`.
-    private func body(of request: Request, isLarge: inout Bool) async throws(Problem) -> [UInt8] {
+    /// Reads the body. `counted` is the part of it that has been counted against the owner.
+    private func body(
+        of request: Request, for owner: RequestSlots.Owner, counted: inout Int
+    ) async throws(Problem) -> [UInt8] {
         let bodyBytesMax = state.bodyBytesMax
         let tooLarge = Problem(
             .contentTooLarge, "bodyTooLarge",
@@ -78,9 +80,12 @@ struct RouteResponder: HTTPResponder {
             for try await part in request.body {
                 let byteCount = bytes.count + part.readableBytes
                 guard byteCount <= bodyBytesMax else { throw tooLarge }
-                if !isLarge, byteCount > AdminLimits.largeBodyBytes {
-                    guard state.beginLargeBody() else { throw Problem.busy.endingConnection }
-                    isLarge = true
+                let more = byteCount - AdminLimits.smallBodyBytes - counted
+                if more > 0 {
+                    guard state.receive(more, for: owner) else {
+                        throw Problem.busy.endingConnection
+                    }
+                    counted += more
                 }
                 bytes += part.readableBytesView
             }

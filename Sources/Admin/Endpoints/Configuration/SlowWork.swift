@@ -7,7 +7,7 @@ import Policy
 enum SlowWork {
     /// A request has one job at a time, so the queue has room for all requests.
     private static let pool = FairPool(
-        BlockingPool(threadCount: 1, queueLimit: AdminLimits.requestsMax))
+        BlockingPool(threadCount: 1, queueLimit: AdminLimits.allRequestsMax))
 
     static func run<Value: Sendable>(
         for caller: Caller, _ job: @escaping @Sendable () throws(Problem) -> Value

@@ -4,7 +4,7 @@ import Base
 enum DataLimits {
     /// The maximum number of messages in one batch, and of client IDs in one disconnect request.
     static let itemsMax = 1_000
-    /// How many of their requests are in flight at once. With `AdminLimits.requestsMax` HTTP
+    /// How many of their requests are in flight at once. With `AdminLimits.allRequestsMax` HTTP
     /// requests, that stays below `NodeRequestLimits.openMax`.
     static let concurrency = 12
     /// The number of subscriptions after which a page of subscribers ends.

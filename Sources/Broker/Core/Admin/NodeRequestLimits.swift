@@ -3,15 +3,16 @@ import Base
 /// Limits on the resources that admin requests from outside the loops can make a node use.
 package enum NodeRequestLimits {
     /// The maximum number of pending requests on the whole node.
-    package static let openMax = 1_024
+    package static let openMax = 4_096
     /// The timeout for a response from another node.
     package static let responseWithin = Duration.seconds(60)
     /// How long a subscription change for a persistent session waits for an earlier change of the
     /// same filter. After that it is rejected as `busy`, because the caller would not expect it to
     /// take effect any later.
     package static let changeWaitsMax = Duration.seconds(10)
-    /// The maximum total size of the pending requests in bytes.
-    package static let openBytesMax = 64 << 20
+    /// The maximum total size of the pending requests in bytes. It leaves room for the cluster's
+    /// administrator when the HTTP API's shared pool is full.
+    package static let openBytesMax = 96 << 20
     /// The maximum size of one request in bytes. Most of a large request is its payload.
     package static let requestBytesMax = 16 << 20
     /// The maximum number of items in one page of any list.

@@ -15,7 +15,7 @@ import Base
 package struct EventTopicQueue: Sendable {
     package static let bytesMax = 128 << 20
     package static let tenantBytesMax = 64 << 20
-    /// Half of `NodeRequestLimits.openMax`, which the HTTP API also uses.
+    /// Part of `NodeRequestLimits.openMax`, which the HTTP API also uses.
     package static let inFlightMax = 512
     /// A tenant with a slow subscriber can occupy this much of `inFlightMax`.
     package static let lanesPerTenant: UInt64 = 128
