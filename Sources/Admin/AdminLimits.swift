@@ -3,9 +3,11 @@ import Base
 /// The limits of the HTTP listener, which bound the resources that its clients can consume on a
 /// node.
 package enum AdminLimits {
-    /// The maximum number of concurrent connections. Further ones wait in the kernel's accept
-    /// queue.
+    /// The number of concurrent connections from which a new one replaces an idle one.
     package static let connectionsMax = 256
+    /// The connections beyond that while none is idle. Further ones wait in the kernel's accept
+    /// queue.
+    package static let connectionsExcessMax = 32
     package static let backlog = 256
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
     /// cluster's administrators, for metrics, and of all others. Further ones get status 503.

@@ -11,9 +11,14 @@ struct AdminResponder: Sendable {
     private let adminGateway: AdminGateway
     private let state: AdminState
     private let options: AdminOptions
+    private let connections: OpenConnections
     private let router: RouterResponder<AdminContext>
 
-    init(_ options: AdminOptions, adminGateway: AdminGateway, state: AdminState) {
+    init(
+        _ options: AdminOptions, adminGateway: AdminGateway, state: AdminState,
+        connections: OpenConnections
+    ) {
+        self.connections = connections
         self.adminGateway = adminGateway
         self.state = state
         self.options = options
@@ -42,7 +47,10 @@ struct AdminResponder: Sendable {
             healthTime: options.healthTime)
         let origin = RequestOrigin(
             try await ConnectionOrigin(of: channel), request.headers, options)
+        // Writing does not count as busy: a client without a key could refuse to read.
+        connections.setBusy(true, channel)
         let response = await route(request, from: origin, client)
+        connections.setBusy(false, channel)
         try await writer.write(
             response: response.head, body: request.method == .head ? ResponseBody() : response.body)
         if response.headers[.connection] == "close" { closeAfterLinger(channel) }

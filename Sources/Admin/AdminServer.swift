@@ -24,7 +24,8 @@ package struct AdminOptions: Sendable {
     package var tls: TLSContextStore?
     /// Also serve BifroMQ's API (`admin.bifromqAPI`).
     package var servesBifroMQ = false
-    /// Logs a request that has no valid key. May be called on any thread.
+    /// Logs a request that has no valid key, or that idle connections are being closed. May be
+    /// called on any thread.
     package var logRefusal: @Sendable (String) -> Void = { _ in }
 
     package init(address: ListenAddress) { self.address = address }
@@ -75,11 +76,12 @@ package final class AdminServer {
         if !options.address.isLocal, state.keyTable.isEmpty {
             throw .needsKeys("\(options.address)")
         }
-        let responder = AdminResponder(options, adminGateway: adminGateway, state: state)
+        let connections = OpenConnections(options, state: state)
+        let responder = AdminResponder(
+            options, adminGateway: adminGateway, state: state, connections: connections)
         let started = Self.group.next().makePromise(of: String?.self)
         let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended
-        let connections = OpenConnections()
         self.connections = connections
         let service = Self.service(options, responder, connections, started)
         task = Task {
@@ -131,7 +133,7 @@ package final class AdminServer {
             configuration: ServerConfiguration(
                 address: bind, backlog: AdminLimits.backlog,
                 availableConnectionsDelegate: MaximumAvailableConnections(
-                    options.connectionsMax, logger: logger)),
+                    options.connectionsMax + AdminLimits.connectionsExcessMax, logger: logger)),
             onServerRunning: { channel in
                 started.succeed(
                     channel.localAddress.flatMap { address in

@@ -9,6 +9,7 @@ import Policy
 package final class AdminState: Sendable {
     private struct Counts {
         var requests = 0
+        var evictedConnections = 0
         var slots = RequestSlots()
     }
 
@@ -51,6 +52,13 @@ package final class AdminState: Sendable {
     /// flight.
     package var requestCount: Int { counts.withLock { $0.requests } }
     package var openCount: Int { counts.withLock { $0.slots.openCount } }
+
+    /// The number of idle connections that were closed to make room for new ones.
+    package var evictedConnectionCount: Int { counts.withLock { $0.evictedConnections } }
+
+    func countEvictedConnections(_ count: Int) {
+        counts.withLock { $0.evictedConnections += count }
+    }
 
     /// Counts a request. Returns false if its owner may have no more requests in flight.
     func begin(_ owner: RequestSlots.Owner) -> Bool {

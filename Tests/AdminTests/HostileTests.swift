@@ -125,19 +125,12 @@ struct HostileTests {
         #expect(Patience.waits { rig.state.openCount == 0 })
     }
 
-    @Test("connections above the limit wait until a slot is free")
+    @Test("silent connections above the limit do not keep a health check out")
     func manyConnections() throws {
-        let rig = try AdminRig { options in
-            options.connectionsMax = 32
-            options.idleTime = .milliseconds(300)
-        }
-        // This process's descriptor limit caps the number of clients. The test is about
-        // `connectionsMax`.
-        var silent = (0..<400).map { _ in HTTPConnection(port: rig.httpPort) }
-        let late = HTTPConnection(port: rig.httpPort)
-        late.send(Self.get("/healthz"))
-        // The late request is served once the silent connections hit the idle timeout.
-        #expect(late.reply()?.status == 200)
+        let rig = try AdminRig { $0.connectionsMax = 32 }
+        var silent = (0..<200).map { _ in HTTPConnection(port: rig.httpPort) }
+        #expect(rig.request("GET", "/healthz")?.status == 200)
+        #expect(silent[0].isEnded() && rig.state.evictedConnectionCount == 200 + 1 - 32)
         silent.removeAll()
         #expect(rig.request("GET", "/healthz")?.status == 200)
     }

@@ -51,4 +51,20 @@ struct RequestSlotTests {
         #expect(Patience.waits { rig.state.openCount == 0 })
         #expect(status("/api/v1/publish", key: key, json: Self.message, rig) == 200)
     }
+
+    @Test("at the connection limit the longest idle connection is closed, and no busy one")
+    func connections() throws {
+        let rig = try rig { $0.connectionsMax = 3 }
+        let busy = hold(1, key: "acme", rig)[0]
+        func isServed(_ connection: HTTPConnection) -> Bool {
+            connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            return connection.reply()?.status == 200
+        }
+        let pool = (0..<2).map { _ in HTTPConnection(port: rig.httpPort) }
+        #expect(isServed(pool[1]) && isServed(pool[0]))
+        #expect(status("/readyz", key: "", rig) != nil)
+        #expect(pool[1].isEnded() && isServed(pool[0]))
+        busy.send(Self.message)
+        #expect(busy.reply()?.status == 200)
+    }
 }

@@ -1,4 +1,3 @@
-import Base
 import HummingbirdCore
 import Logging
 import NIOCore
@@ -25,21 +24,5 @@ struct ClientChannel: ServerChildChannel {
 
     func handle(value: HTTP1Channel.Value, logger: Logger) async {
         await http.handle(value: value, logger: logger)
-    }
-}
-
-/// The connections of one HTTP listener, so that it can close them when it stops. Shared by
-/// threads; bounded by `AdminOptions.connectionsMax`.
-final class OpenConnections: Sendable {
-    private let channels = Guarded<[ObjectIdentifier: any Channel]>([:])
-
-    func add(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        channels.withLock { $0[key] = channel }
-        channel.closeFuture.whenComplete { _ in self.channels.withLock { $0[key] = nil } }
-    }
-
-    func closeAll() {
-        for channel in channels.withLock({ Array($0.values) }) { channel.close(promise: nil) }
     }
 }

@@ -25,6 +25,7 @@ struct MetricsPage {
         add(.silentLoops, value: silentLoops)
         add(.httpRequests, value: admin.requestCount)
         add(.openHTTPRequests, value: admin.openCount)
+        add(.evictedHTTPConnections, value: admin.evictedConnectionCount)
         // Listeners may share a file, and a file may hold several CRLs.
         let expiries = admin.certificates.flatMap(\.current.expiries).map {
             ([$0.path, $0.subject], $0.at.milliseconds / 1_000)

@@ -59,6 +59,7 @@ package struct MetricFamily: Sendable {
                 [
                     buildInfo, startTime, residentMemory, memory, processorTime, openDescriptors,
                     descriptorLimit, certificateExpiry, silentLoops, httpRequests, openHTTPRequests,
+                    evictedHTTPConnections,
                 ]
             ),
         ]
@@ -135,6 +136,9 @@ package struct MetricFamily: Sendable {
         "http_requests_total", .counter, [], "HTTP API requests received.")
     package static let openHTTPRequests = Self(
         "http_requests_open", .gauge, [], "HTTP API requests in progress.")
+    package static let evictedHTTPConnections = Self(
+        "http_connections_evicted_total", .counter, [],
+        "Idle HTTP connections that were closed to make room for new ones.")
 }
 
 extension MetricDescriptor {
