@@ -8,13 +8,18 @@ SWIFT ?= swift
 DEBUG_INFO ?= none
 # Further flags of every release build.
 SWIFT_FLAGS ?=
-RELEASE = $(strip -c release -debug-info-format $(DEBUG_INFO) $(SWIFT_FLAGS))
+# The compiler verifies its own intermediate code, which costs about a tenth of its time and changes no output.
+# The debug and sanitizer builds keep that. `make UNVERIFIED=` restores it for a release build.
+UNVERIFIED ?= $(foreach flag,-disable-llvm-verify -sil-verify-none,-Xswiftc -Xfrontend -Xswiftc $(flag))
+RELEASE = $(strip -c release -debug-info-format $(DEBUG_INFO) $(UNVERIFIED) $(SWIFT_FLAGS))
+# The compiler spends another tenth in glibc's allocator. `make deps` installs jemalloc, which the broker needs too.
+COMPILE = LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build $(RELEASE)
 # A folder of programs that are already built. A target that needs a program then does not call SwiftPM,
 # and so can run while another build holds the lock of .build.
 PREBUILT ?=
 PROGRAMS = $(or $(PREBUILT),.build/release)
-build = $(if $(PREBUILT),,$(SWIFT) build $(RELEASE) --product $(1))
-BUILD_TESTS = $(SWIFT) build $(RELEASE) --build-tests
+build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
+BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
 
 SWIFT_FILES = Package.swift Sources Tests Perf
