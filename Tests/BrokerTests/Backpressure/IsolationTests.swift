@@ -218,4 +218,41 @@ struct IsolationTests {
         rig.run(Device(rig.connect("device")), beside: [slow], milliseconds: 4_000)
         #expect(rig.count(.subscriberIsolated) == 0 && rig.end(of: slow) == nil)
     }
+
+    @Test("a slow subscriber gets no new budget with a new client ID")
+    func newClientID() throws {
+        let rig = try Self.rig()
+        let first = rig.stalledSubscriber(.cleanSession)
+        _ = rig.fastSubscriber()
+        let device = Device(rig.connect("device"))
+        rig.run(device, beside: [first], milliseconds: 4_000)
+        try #require(rig.end(of: first) == "DISCONNECT 0x97")
+        let second = rig.connect("renamed", to: 1) { $0.properties.receiveMaximum = 2 }
+        #expect(rig.subscribe(second, "q") == "0x2")
+        second.defersAcknowledgements = true
+        for _ in 0..<30 { #expect(rig.publish(device.client, "q") == "0x0") }
+        rig.run(device, beside: [second], milliseconds: 900)
+        #expect(rig.end(of: second) == "DISCONNECT 0x97")
+    }
+
+    @Test(
+        "fan-out limits pass over essential subscribers",
+        arguments: [
+            ("MaxPersistentFanout", "1", "q", 600), ("MaxPersistentFanoutBytes", "1", "q", 600),
+            ("TotalPersistentFanOutBytesPerSeconds", "1", "q", 600),
+            ("TotalTransientFanOutBytesPerSeconds", "1", "q", 0),
+            ("MaxGroupFanout", "1", "$share/NAME/q", 0),
+        ] as [(String, String, String, UInt32)])
+    func fanOutLimits(setting: String, value: String, filter: String, expiry: UInt32) throws {
+        let rig = try Self.rig([setting: value, "EssentialSubscribers": "vital*"])
+        let readers = ["a", "b", "c", "vital1", "vital2"].map { name in
+            let reader = rig.connect(name, expiry: expiry)
+            #expect(rig.subscribe(reader, filter.replacing("NAME", with: name)) == "0x2")
+            return reader
+        }
+        let publisher = rig.connect("publisher")
+        for _ in 0..<5 { #expect(rig.publish(publisher, "q") == "0x0") }
+        #expect(rig.settle { readers.suffix(2).allSatisfy { $0.received.count == 5 } })
+        #expect(readers.prefix(3).map(\.received.count).reduce(0, +) <= 5)
+    }
 }

@@ -31,6 +31,9 @@ extension Worker {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
+        terms.hasStaleRoutes =
+            !progress.waits && clock.readTime >= routeLease.expiresAt
+            && sendBuffer.versions.active >= .isolation
         terms.holdsWhenFull =
             tenants.queuePolicy(tenant).holds && progress.origin.canBeHeld(sessions)
         return terms

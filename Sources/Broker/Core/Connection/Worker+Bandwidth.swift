@@ -96,6 +96,8 @@ extension Worker {
         if take(.totalTransientFanOutBytesPerSeconds, amount, session.pointee.tenant) {
             return false
         }
+        let policy = tenants.queuePolicy(session.pointee.tenant)
+        if policy.isolates, policy.isEssential(session) { return false }
         reportExhausted(.totalTransientFanOutBytesPerSeconds, session)
         drop(
             .resourceExhausted, message, session,

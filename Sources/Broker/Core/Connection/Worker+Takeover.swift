@@ -69,8 +69,8 @@ extension Worker {
     }
 
     /// Releases the client id of a closed connection whose inbox has been notified. The release
-    /// waits while any message of the connection is being retained or is waiting for routes from
-    /// other nodes. Otherwise a message from the next connection could overtake it.
+    /// waits while any message of the connection is being retained or is waiting for routes.
+    /// Otherwise a message from the next connection could overtake it.
     func freeClientID(of owner: OwnerAnnounceMessage) {
         let publisher = MessageRecord.publisherHash(
             tenant: owner.session.tenant, clientID: owner.session.clientID)

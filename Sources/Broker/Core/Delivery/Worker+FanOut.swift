@@ -45,9 +45,11 @@ extension Worker {
             endNewestFanOut(.publish(track(&progress)))
         }
         if !plan.groups.isEmpty {
-            for index in 0..<servedGroups(plan.groups.count, message) {
+            let most = tenants[message.tenant].pointee.settings.groupFanoutMax
+            for index in 0..<min(plan.groups.count, most) {
                 share(&message, plan, index, origin, &progress)
             }
+            if plan.groups.count > most { shareBeyondLimit(most, &message, plan, &progress) }
         }
         if let delayed = cleanBackpressure.takeCurrent() {
             let tracker = track(&progress)

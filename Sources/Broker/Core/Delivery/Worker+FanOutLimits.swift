@@ -1,4 +1,6 @@
 import Base
+import Dist
+import Inbox
 import MQTT
 import Policy
 
@@ -7,25 +9,28 @@ import Policy
 ///
 /// Receivers beyond a limit do not get the message. The drops are counted under `fanoutLimit` and
 /// reported once per message. The publisher still gets a successful acknowledgement, as it does for
-/// receivers that are full.
+/// receivers that are full. Essential subscribers are exempt.
 extension Worker {
     /// Truncates `receivers` to the number of persistent sessions that the tenant's limits allow.
     func limitFanOut(_ receivers: inout [StoredReceiver], _ message: borrowing Message) {
         let settings = tenants[message.tenant]
         let most = settings.pointee.settings.persistentFanoutMax
         let topic = message.topicName
-        if receivers.count > most {
-            let excess = receivers.count - most
-            receivers.removeLast(excess)
+        let tenant = message.tenant
+        func truncate(to count: Int) -> Int? {
+            guard receivers.count > count else { return nil }
+            let before = receivers.count
+            receivers[count...] = receivers[count...].filter { isExempt($0.clientID, tenant) }[...]
+            return before > receivers.count ? before - receivers.count : nil
+        }
+        if let excess = truncate(to: most) {
             dropBeyond("MaxPersistentFanout", excess, .persistentFanoutThrottled, message) {
                 .persistentFanoutThrottled(topic: String(decoding: topic, as: UTF8.self), max: most)
             }
         }
         let bytesMost = settings.pointee.settings.persistentFanoutBytesMax
         let size = max(1, message.topic.count + message.forwarded.count + message.payload.count)
-        if receivers.count > bytesMost / size {
-            let excess = receivers.count - bytesMost / size
-            receivers.removeLast(excess)
+        if let excess = truncate(to: bytesMost / size) {
             dropBeyond("MaxPersistentFanoutBytes", excess, .persistentFanoutBytesThrottled, message)
             {
                 .persistentFanoutBytesThrottled(
@@ -34,15 +39,30 @@ extension Worker {
         }
     }
 
-    /// Returns how many of the `count` matching shared groups get the message.
-    func servedGroups(_ count: Int, _ message: borrowing Message) -> Int {
-        let most = tenants[message.tenant].pointee.settings.groupFanoutMax
-        guard count > most else { return count }
+    /// Hands the message to the shared groups beyond the tenant's limit that are exempt from it.
+    @inline(never)
+    func shareBeyondLimit(
+        _ most: Int, _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
+    ) {
+        let tenant = message.tenant
+        let exempt = (most..<plan.groups.count).filter {
+            isExempt(plan.inboxID(of: plan.groups[$0]), tenant)
+        }
+        for index in exempt { share(&message, plan, index, progress.origin, &progress) }
+        let excess = plan.groups.count - most - exempt.count
+        guard excess > 0 else { return }
         let topic = message.topicName
-        dropBeyond("MaxGroupFanout", count - most, .groupFanoutThrottled, message) {
+        dropBeyond("MaxGroupFanout", excess, .groupFanoutThrottled, message) {
             .groupFanoutThrottled(topic: String(decoding: topic, as: UTF8.self), max: most)
         }
-        return most
+    }
+
+    /// Whether the stored queue with this ID is essential, or may be.
+    func isExempt(_ clientID: some Sequence<UInt8>, _ tenant: TenantSlot) -> Bool {
+        let policy = tenants.queuePolicy(tenant)
+        guard policy.isolates, policy.hasEssentialSubscribers else { return false }
+        let name = SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID))
+        return isEssential(name, tenant) != false
     }
 
     /// Meters a copy for a persistent session. If the tenant has exhausted its fan-out budget for

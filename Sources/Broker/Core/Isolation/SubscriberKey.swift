@@ -28,7 +28,15 @@ extension SubscriberKey {
             self.init(tenant, clientID: session.pointee.names.clientID)
             return
         }
-        let address = PeerName.text(session.pointee.peerAddress, 0)
-        self.init(tenant, clientID: [0] + Array(address.utf8) + [0] + session.pointee.principal)
+        self.init(tenant, clientID: [0] + Self.userAndAddress(session))
+    }
+
+    /// The key that all clients of one user and address share.
+    init(originOf session: SessionHandle) {
+        self.init(session.pointee.tenant, clientID: [0, 0] + Self.userAndAddress(session))
+    }
+
+    private static func userAndAddress(_ session: SessionHandle) -> [UInt8] {
+        Array(PeerName.text(session.pointee.peerAddress, 0).utf8) + [0] + session.pointee.principal
     }
 }

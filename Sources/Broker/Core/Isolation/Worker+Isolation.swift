@@ -65,23 +65,39 @@ extension Worker {
             guard let session = find(ref) else { continue }
             let policy = tenants.queuePolicy(session.pointee.tenant)
             guard policy.isolates, !policy.isEssential(session) else { continue }
-            if charge(SubscriberKey(session), clientID: session.pointee.clientID) {
+            // A client that takes a new ID for each connection must not get a new budget.
+            let origin = SubscriberKey(originOf: session)
+            if charge(SubscriberKey(session), origin: origin, clientID: session.pointee.clientID) {
                 cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
             }
         }
     }
 
-    /// Charges a subscriber for one review interval. Returns whether it is isolated.
-    private func charge(_ key: SubscriberKey, clientID: [UInt8]) -> Bool {
+    /// Charges a subscriber for one review interval. Returns whether it is isolated. It has no
+    /// budget of its own once the subscribers of its `origin` have used up theirs together.
+    private func charge(_ key: SubscriberKey, origin: SubscriberKey? = nil, clientID: [UInt8])
+        -> Bool
+    {
         let tenant = tenants[key.tenant]
-        let budget = Duration.seconds(tenant.pointee.settings.slowConsumerBudgetSeconds)
-        guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
-            return isolation.budgets.isolation(of: key, now: now) != nil
+        var budget = Duration.seconds(tenant.pointee.settings.slowConsumerBudgetSeconds)
+        func debit(_ key: SubscriberKey) -> DelayBudgets.Balance? {
+            guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
+                return nil
+            }
+            let message = IsolationMessage.balance(
+                tenant.pointee.name, subscriber: key.hash, balance)
+            for node in [address.node] + host.nodeRegistry.alive.filter({ $0 != address.node }) {
+                let worker = WorkerAddress(node: node, worker: WorkerIndex(0))
+                message.send(from: address, to: worker, sendBuffer)
+            }
+            return balance
         }
-        let message = IsolationMessage.balance(tenant.pointee.name, subscriber: key.hash, balance)
-        for node in [address.node] + host.nodeRegistry.alive.filter({ $0 != address.node }) {
-            message.send(
-                from: address, to: WorkerAddress(node: node, worker: WorkerIndex(0)), sendBuffer)
+        if let origin {
+            _ = debit(origin)
+            if isolation.budgets.isolation(of: origin, now: now) != nil { budget = .zero }
+        }
+        guard let balance = debit(key) else {
+            return isolation.budgets.isolation(of: key, now: now) != nil
         }
         guard balance.isIsolated else { return false }
         let seconds = Int(balance.remaining.components.seconds)

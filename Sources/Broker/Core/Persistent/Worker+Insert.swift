@@ -46,6 +46,7 @@ extension Worker {
         let tenant = tenants[message.tenant]
         for receiver in receivers {
             if tenant.pointee.settings.totalPersistentFanOutBytesPerSecond != 0,
+                !isExempt(receiver.clientID, message.tenant),
                 exceedsStoredFanOut(message.record().count, message)
             {
                 continue

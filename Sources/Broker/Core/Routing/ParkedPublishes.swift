@@ -14,7 +14,7 @@ struct ParkedPublish {
     var publisherHash: UInt64 = 0
 }
 
-/// A publisher whose messages wait for route lookups on other nodes.
+/// A publisher whose messages wait for route lookups, or for their slices.
 struct WaitingPublisher {
     var messageCount = 0
     /// The publisher's closed connection, if any. Its will must follow the waiting messages.

@@ -57,10 +57,8 @@ extension Worker {
         var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
         parked.publisherHash = message.publisherHash
         packetOrder.park(message.publisherHash)
-        if client.queriesLeadersForRoutes {
-            parked.publisher = message.publisherHash
-            parking.addWaiting(message.publisherHash)
-        }
+        parked.publisher = message.publisherHash
+        parking.addWaiting(message.publisherHash)
         routing.park(parked, behind: id)
         if let reading = input.reading, isRouteBacklogHigh {
             yieldToRoutes(sessions[reading])

@@ -15,6 +15,9 @@ package struct InsertTerms: Equatable, Sendable {
     /// If the queue of an offline subscriber is full, the publisher is made to wait instead of
     /// being refused.
     package var holdsWhenFull: Bool
+    /// The publisher's node has no route lease, so a receiver may have unsubscribed long ago. Only
+    /// QoS 0 is routed like that. Set from `ClusterVersion.isolation`.
+    package var hasStaleRoutes = false
 
     package init(
         limits: QueueLimits, backlogBytesMax: UInt64 = .max,
@@ -29,11 +32,12 @@ package struct InsertTerms: Equatable, Sendable {
     }
 
     /// limits 9 bytes | backlog bytes max u64 | flags u8 (1 awaited, 2 holds when full, bits 2 and
-    /// 3 the tenant's level)
+    /// 3 the tenant's level, 16 stale routes)
     func encode(into writer: inout ByteWriter) {
         limits.encode(into: &writer)
         writer.append(bigEndian: backlogBytesMax)
-        writer.append((isAwaited ? 1 : 0) | (holdsWhenFull ? 2 : 0) | tenantLevel.rawValue << 2)
+        let flags: UInt8 = (isAwaited ? 1 : 0) | (holdsWhenFull ? 2 : 0) | (hasStaleRoutes ? 16 : 0)
+        writer.append(flags | tenantLevel.rawValue << 2)
     }
 
     init(_ fields: inout FieldReader) {
@@ -42,6 +46,7 @@ package struct InsertTerms: Equatable, Sendable {
         let flags = fields.u8()
         isAwaited = flags & 1 != 0
         holdsWhenFull = flags & 2 != 0
+        hasStaleRoutes = flags & 16 != 0
         tenantLevel = TenantStorageLevel(bits: flags >> 2)
     }
 }

@@ -96,7 +96,10 @@ extension InboxMachine {
         _ fields: inout FieldReader, _ ordinal: Int, _ position: ApplyPosition
     ) -> Insertion {
         var head = InsertMessageHead(&fields)
-        if position.version < .isolation { head.terms?.tenantLevel = .withinLimit }
+        if position.version < .isolation {
+            head.terms?.tenantLevel = .withinLimit
+            head.terms?.hasStaleRoutes = false
+        }
         let expiresAt =
             head.expirySeconds.map { time.advanced(bySeconds: UInt64($0)).milliseconds } ?? 0
         return Insertion(
@@ -110,7 +113,7 @@ extension InboxMachine {
         _ index: Int32, _ receiver: InsertReceiver, _ insertion: inout Insertion,
         droppedOldest: inout Int, _ position: ApplyPosition, _ output: MachineOutput
     ) -> InsertOutcome {
-        guard index >= 0 else { return .noSession }
+        guard index >= 0, sessions[index].pointee.wants(insertion.head) else { return .noSession }
         if let source = insertion.head.source, isRepeat(index, source) {
             return wasDropped(index, source) ? .droppedFullMessages : .duplicate
         }

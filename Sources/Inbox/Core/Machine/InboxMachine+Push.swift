@@ -176,8 +176,9 @@ extension InboxMachine {
             let head = InsertMessageHead(&fields)
             for _ in 0..<head.receiverCount {
                 let receiver = InsertReceiver(&fields)
-                if foundSessions[next] >= 0 {
-                    pushUnlogged(foundSessions[next], receiver, head.record, output)
+                let index = foundSessions[next]
+                if index >= 0, sessions[index].pointee.wants(head) {
+                    pushUnlogged(index, receiver, head.record, output)
                 }
                 next += 1
             }

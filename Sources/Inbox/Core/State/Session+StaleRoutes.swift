@@ -1,0 +1,30 @@
+import Base
+import MQTT
+
+extension Session {
+    /// Whether the session takes a message that was routed to it. A node without a route lease may
+    /// not know of an UNSUBSCRIBE, so its messages are compared with the subscriptions.
+    @inline(__always)
+    func wants(_ head: InsertMessageHead) -> Bool {
+        head.terms?.hasStaleRoutes != true || kind == .group || isSubscribed(to: head.record)
+    }
+
+    @inline(never)
+    private func isSubscribed(to record: UnsafeRawBufferPointer) -> Bool {
+        guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
+            return false
+        }
+        let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
+        var isFound = false
+        bytes.forEachSubscription { subscription in
+            // The filter of an ordered group's member follows `$oshare/NAME/`.
+            var filter = subscription.filter[...]
+            if filter.starts(with: "$oshare/".utf8) {
+                filter = filter.dropFirst(8).drop { $0 != UInt8(ascii: "/") }.dropFirst()
+            }
+            isFound = filter.withUnsafeBytes { TopicMatch.matches(filter: $0, topic: topic) }
+            return !isFound
+        }
+        return isFound
+    }
+}

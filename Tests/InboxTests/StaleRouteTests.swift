@@ -1,0 +1,44 @@
+import Base
+import Inbox
+import MQTT
+import Testing
+
+@Suite("Messages from a node without a route lease")
+struct StaleRouteTests {
+    private func record(topic: String) -> [UInt8] {
+        let (name, empty) = (Array(topic.utf8), [UInt8]())
+        let fields = MessageRecordFields(
+            qos: .atMostOnce, retain: false, expirySeconds: nil,
+            publishedAt: WallTime(milliseconds: 0), publisherHash: 0)
+        var writer = ByteWriter(capacity: 64)
+        MessageRecordEncoding(
+            fields, tenantSize: 0, clientIDSize: 0, topicSize: name.count, propertiesSize: 0,
+            payloadSize: 0
+        ).write(
+            into: &writer, tenant: empty.span.bytes, clientID: empty.span.bytes,
+            topic: name.span.bytes, properties: empty.span.bytes, payload: empty.span.bytes)
+        return writer.array
+    }
+
+    @Test(
+        "a session gets such a message only while it has a matching subscription",
+        arguments: ["a/+", "$oshare/g/a/#"])
+    func checked(filter: String) throws {
+        let host = InboxHarness()
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        let subscribe = SubscribeCommand(
+            session: anna.session, ownerEpoch: anna.epoch,
+            subscriptions: [.init(filter: Array(filter.utf8), options: 0)])
+        host.apply(.subscribe(subscribe))
+        var terms = InsertTerms(
+            limits: QueueLimits(messagesMax: 9, bytesMax: 0, policy: .dropNewest))
+        terms.hasStaleRoutes = true
+        let messages = ["a/b", "b/a"].map {
+            InsertCommand.Message(
+                record: record(topic: $0), terms: terms, receivers: [anna.receiver(qos: 0)])
+        }
+        host.apply(.insert(InsertCommand(tenant: InboxHarness.tenant, messages: messages)))
+        #expect(host.takePushes().map(\.record) == [record(topic: "a/b")])
+    }
+}
