@@ -67,10 +67,7 @@ enum CallRules {
 
     private static let concurrency =
         ["DispatchQueue", "DispatchSource", "DispatchSemaphore", "DispatchGroup"].map {
-            // The log thread uses Dispatch to signal that it has flushed pending lines at exit.
-            Ban(
-                token: $0, allowed: ["Sources/apus/ProcessLog"],
-                remedy: "run on a loop, or on Admin's own event loops")
+            Ban(token: $0, remedy: "run on a loop, or on Admin's own event loops")
         }
         + ["Task {", "Task.detached", "async", "await", "actor", "withTaskGroup"].map {
             Ban(
