@@ -2,7 +2,7 @@ import Base
 import FoundationEssentials
 import Policy
 
-/// Posts events to one URL in order, one batch at a time, and retries a batch that fails.
+/// Posts events to one URL one batch at a time, and retries a batch that fails.
 ///
 /// Safe to use from any thread. A task runs only while events are queued. Bounded by
 /// `webhooks.queueBytes` plus one batch.
@@ -11,7 +11,7 @@ final class WebhookEndpoint: Sendable {
     private static let retryDelayMax = Duration.seconds(30)
     private static let warningInterval = Duration.seconds(60)
     /// The statuses that reject the batch itself, so that a retry would only hold up later events.
-    private static let finalStatuses = [400, 413, 422]
+    private static let finalStatuses = [400, 422]
 
     private struct State {
         var settings: WebhookSettings
@@ -33,6 +33,7 @@ final class WebhookEndpoint: Sendable {
         case delivered
         case failed(String)
         case rejected(String)
+        case tooLarge
     }
 
     private let url: String
@@ -103,9 +104,19 @@ final class WebhookEndpoint: Sendable {
                 state.inFlight = batch.count
                 return batch
             }
-            let outcome = batch.isEmpty ? .delivered : await deliver(batch)
-            finishBatch(outcome)
+            await deliverInParts(batch[...])
         } while continuesRunning()
+    }
+
+    /// Halves a batch that the server finds too large, down to single events.
+    private func deliverInParts(_ batch: ArraySlice<EncodedPlatformEvent>) async {
+        guard !batch.isEmpty, !state.withLock({ $0.isClosed }) else { return }
+        let outcome = await deliver(batch)
+        guard case .tooLarge = outcome, batch.count > 1 else {
+            return finish(count: batch.count, outcome)
+        }
+        await deliverInParts(batch.prefix(batch.count / 2))
+        await deliverInParts(batch.dropFirst(batch.count / 2))
     }
 
     private func continuesRunning() -> Bool {
@@ -126,7 +137,7 @@ final class WebhookEndpoint: Sendable {
     }
 
     /// Posts a batch until it is accepted or rejected, or `webhooks.retryTime` has passed.
-    private func deliver(_ batch: [EncodedPlatformEvent]) async -> Attempt {
+    private func deliver(_ batch: ArraySlice<EncodedPlatformEvent>) async -> Attempt {
         let items = batch.map(\.json).joined(separator: [UInt8(ascii: ",")])
         let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
         let digits = SecureRandom.bytes(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
@@ -159,6 +170,7 @@ final class WebhookEndpoint: Sendable {
         do {
             let status = try await client.send(request).status
             if (200..<300).contains(status) { return .delivered }
+            if status == 413 { return .tooLarge }
             let reason = "the server responded with status \(status)"
             return Self.finalStatuses.contains(status) ? .rejected(reason) : .failed(reason)
         } catch {
@@ -166,22 +178,24 @@ final class WebhookEndpoint: Sendable {
         }
     }
 
-    private func finishBatch(_ outcome: Attempt) {
+    private func finish(count: Int, _ outcome: Attempt) {
         let reason: String? =
             switch outcome {
             case .delivered: nil
+            case .tooLarge: "the server responded with status 413"
             case .failed(let reason), .rejected(let reason): reason
             }
         let (hasRecovered, hasDiscards) = state.withLock { state in
             guard !state.isClosed else { return (false, false) }
-            settle(state.inFlight, isDelivered: reason == nil, &state)
-            state.inFlight = 0
+            settle(count, isDelivered: reason == nil, &state)
+            state.inFlight -= count
             defer { if reason == nil { state.isFailing = false } }
             return (state.isFailing && reason == nil, state.unloggedDiscards > 0)
         }
         if hasRecovered { environment.log(.notice, "\(name): accepts events again") }
         if hasDiscards {
-            warn(reason ?? "the queue was full (webhooks.queueBytes)", isFailure: false)
+            let overflow = "the queue was full (webhooks.queueBytes), or an event exceeded 512 KiB"
+            warn(reason ?? overflow, isFailure: false)
         }
     }
 

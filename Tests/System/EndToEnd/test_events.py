@@ -9,6 +9,7 @@ import time
 import unittest
 
 import harness
+from mock_server import MockServer
 
 SECRET = b"0123456789abcdef0123456789abcdef"
 RULES = """default allow
@@ -227,6 +228,21 @@ class WebhookTests(harness.ClusterTest):
             self.visit("a")
             harness.wait_until(lambda: self.count("events_discarded") == 2)
             harness.wait_until(lambda text=f"status {status}; discarded": text in self.node.log)
+
+    def test_batch_that_is_too_large_is_halved(self):
+        def respond(request):
+            events = request.json["events"]
+            if len(events) > 2 or any(event["clientID"] == "c" for event in events):
+                return 413, b""
+            accepted.extend((event["type"], event["clientID"]) for event in events)
+            return 200, b""
+        accepted, receiver = [], MockServer(respond)
+        self.addCleanup(receiver.close)
+        self.configure(receiver, batchSize=8, batchDelay="60s")
+        expected = [event for event in self.visit(*"abcd") if event[1] != "c"]
+        harness.wait_until(lambda: self.count("events_delivered") == 6)
+        self.assertCountEqual(accepted, expected)
+        harness.wait_until(lambda: self.count("events_discarded") == 2)
 
     def test_types_and_tenants_are_filtered(self):
         receiver = self.receiver()

@@ -53,6 +53,25 @@ package struct PlatformEvent: Equatable, Sendable {
             self.qos = qos
         }
 
+        /// The bytes of the filters of one event. Escaping can make their JSON six times as long.
+        private static let groupBytesMax = 65_536
+        private static let punctuationBytes = 24
+
+        fileprivate static func groups(_ filters: [Filter]) -> [[Filter]] {
+            var groups: [[Filter]] = [[]]
+            var bytes = 0
+            for filter in filters {
+                let size = filter.text.utf8.count + punctuationBytes
+                if bytes > 0, bytes + size > groupBytesMax {
+                    groups.append([])
+                    bytes = 0
+                }
+                groups[groups.count - 1].append(filter)
+                bytes += size
+            }
+            return groups
+        }
+
         var json: JSONObjectWriter {
             var object = JSONObjectWriter()
             object.add("filter", text)
@@ -103,6 +122,21 @@ package struct PlatformEvent: Equatable, Sendable {
     package var drop: DroppedMessages? {
         get { if case .messageDropped(let drop) = detail { drop } else { nil } }
         set { if let newValue { detail = .messageDropped(newValue) } }
+    }
+
+    /// The event, or several with a part of its filters each if it has very many.
+    var parts: [PlatformEvent] {
+        let details: [Detail]
+        switch detail {
+        case .subscribed(let filters): details = Filter.groups(filters).map { .subscribed($0) }
+        case .unsubscribed(let filters): details = Filter.groups(filters).map { .unsubscribed($0) }
+        case .connected, .disconnected, .sessionExpired, .messageDropped: return [self]
+        }
+        return details.map {
+            var part = self
+            part.detail = $0
+            return part
+        }
     }
 
     /// The event as one JSON object.

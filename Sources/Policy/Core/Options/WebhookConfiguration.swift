@@ -50,6 +50,7 @@ package struct WebhookConfiguration: Equatable, Sendable {
             "How long a failed batch is retried before it is discarded."),
         .bytes(
             "webhooks.queueBytes", \.webhooks.queueBytes, 4_096...(1 << 36), .reload,
-            "Memory for the events that wait for one URL. Beyond it, the oldest are discarded."),
+            "Memory for the events that wait for one URL. Beyond it, the tenant with the most "
+                + "bytes loses its oldest."),
     ]
 }

@@ -47,7 +47,7 @@ package final class PlatformEventHub: Sendable {
     package func receive(_ events: [PlatformEvent]) -> [EncodedPlatformEvent] {
         let drops = events.filter { $0.type == .messageDropped }
         if !drops.isEmpty { state.withLock { for drop in drops { $0.drops.add(drop) } } }
-        let others = events.filter { $0.type != .messageDropped }
+        let others = events.filter { $0.type != .messageDropped }.flatMap(\.parts)
         let encoded = encode(others)
         sendToWebhooks(encoded)
         return zip(others, encoded).filter { $0.0.isForTopics }.map { $0.1 }
