@@ -39,6 +39,15 @@ package final class FairQueue<Element> {
         return group.next()
     }
 
+    /// Like `next`, but passes over the outermost groups that are not eligible.
+    package func next(among isEligible: (String) -> Bool) -> Element? {
+        guard let position = rotation.firstIndex(where: isEligible) else { return nil }
+        for index in (rotation.startIndex..<position).reversed() {
+            rotation.swapAt(index, index + 1)
+        }
+        return next()
+    }
+
     /// Makes room for an element of `path`, by removing the newest element of a group that is
     /// larger than the path's own would be. Returns nil if there is no such group.
     package func displace(for path: ArraySlice<String>) -> Element? {

@@ -1,27 +1,46 @@
 import Base
 import Policy
 
-/// One callback URL with its cache and circuit breaker. Safe to use from any thread.
+/// One callback URL with its queue, cache and circuit breakers, each divided by tenant. Safe to use
+/// from any thread.
 ///
-/// A loop only looks into the cache. Everything else runs in a background task, and every failure
-/// ends within `timeout`. Failures are never cached, and expired decisions are never used.
+/// A loop only looks into the cache and queues the request. Everything else runs in a background
+/// task. `timeout` starts when a request leaves the queue. Failures are never cached, and expired
+/// decisions are never used.
 final class Callback: Sendable {
     typealias Outcome = Result<CallbackResponse, OutboundHTTP.Failure>
 
-    /// The maximum number of requests in flight or waiting for a connection, and of their bytes.
-    static let pendingMax = 16_384
-    static let pendingBytesMax = 64 << 20
+    /// A question about a client.
+    struct Query: Sendable {
+        let body: [UInt8]
+        let client: CallbackClient
+        let cancellation: Cancellation?
+        /// After this time in the queue, the response might come too late to be used.
+        var waitMax: Duration?
+    }
+
+    private struct Job: Sendable {
+        let query: Query
+        let key: [UInt8]
+        let queuedAt: Instant
+        let completion: @Sendable (Outcome) -> Void
+    }
+
+    /// The maximum number of waiting requests, and of their bytes.
+    static let waitingMax = 16_384
+    static let waitingBytesMax = 64 << 20
+    static let requestBytesMax = 65_536
+    /// A server may drop a longer request because of its size, so that is no sign of an outage.
+    static let ordinaryRequestBytesMax = 8_192
     static let responseBytesMax = 262_144
     static let cacheBytesMax = 64 << 20
     /// A denial is reused only briefly, so that a newly permitted client does not have to wait.
     static let denialCacheTime = Duration.seconds(1)
 
-    private struct State: Sendable {
-        var cache = ResponseCache<CallbackResponse>(bytesMax: Callback.cacheBytesMax)
-        var breaker = CircuitBreaker()
-        var lastFailure = ""
-        var pending = 0
-        var pendingBytes = 0
+    private struct State {
+        var queue: CallbackQueue<Job>
+        var cache = TenantResponseCaches<CallbackResponse>(bytesMax: Callback.cacheBytesMax)
+        var circuits = CallbackCircuits()
     }
 
     /// The option group, such as `authentication.http`.
@@ -33,7 +52,7 @@ final class Callback: Sendable {
     private let client: OutboundHTTP
     /// Part of every cache key, so that the digests of passwords are useless on their own.
     private let salt = SecureRandom.bytes(16)
-    private let state = Guarded(State())
+    private let state: Guarded<State>
 
     /// `fields` are the optional fields of an `allow`.
     init(
@@ -47,8 +66,13 @@ final class Callback: Sendable {
         self.options = options
         self.fields = fields
         self.environment = environment
+        state = Guarded(
+            State(
+                queue: CallbackQueue(
+                    slotsMax: options.connections, waitingMax: Self.waitingMax,
+                    bytesMax: Self.waitingBytesMax)))
         client = OutboundHTTP(
-            connectionsMax: options.connections, requestsMax: Self.pendingMax,
+            connectionsMax: options.connections, requestsMax: options.connections,
             authorities: options.authorities, authoritiesOption: name + ".authorities")
     }
 
@@ -64,57 +88,81 @@ final class Callback: Sendable {
     }
 
     /// Returns the outcome immediately, or returns nil and later calls `completion` exactly once.
-    func ask(_ body: [UInt8], _ completion: @escaping @Sendable (Outcome) -> Void) -> Outcome? {
-        let key = Digest.sha256(salt + body)
-        let now = environment.now()
+    func ask(_ query: Query, _ completion: @escaping @Sendable (Outcome) -> Void) -> Outcome? {
+        guard query.body.count <= Self.requestBytesMax else { return .success(.requestTooLong) }
+        let (key, now) = (Digest.sha256(salt + query.body), environment.now())
+        let tenant = query.client.tenant
         let immediate = state.withLock { state -> Outcome? in
-            if let decision = state.cache.value(for: key, now: now) { return .success(decision) }
-            guard state.pending < Self.pendingMax, state.pendingBytes < Self.pendingBytesMax else {
-                return .failure(.busy)
-            }
-            guard state.breaker.admit(now: now, timeout: options.timeout) else {
-                return .failure(.failed("requests are suspended after: " + state.lastFailure))
-            }
-            state.pending += 1
-            state.pendingBytes += body.count
-            return nil
+            state.cache.value(for: key, of: tenant, now: now).map { .success($0) }
+                ?? state.circuits.refusal(for: tenant, now: now).map(Self.suspended)
         }
         if let immediate { return immediate }
-        BackgroundTasks.start { [self] in
-            let outcome = await send(body, key: key, askedAt: now)
-            state.withLock {
-                $0.pending -= 1
-                $0.pendingBytes -= body.count
-            }
-            completion(outcome)
+        let job = Job(query: query, key: key, queuedAt: now, completion: completion)
+        let (refused, started) = state.withLock {
+            ($0.queue.add(job, of: query.client, bytes: query.body.count), $0.queue.start())
         }
+        if let refused { BackgroundTasks.start { refused.completion(.failure(.busy)) } }
+        run(started)
         return nil
     }
 
-    private func send(_ body: [UInt8], key: [UInt8], askedAt: Instant) async -> Outcome {
-        let response: OutboundHTTP.Response
-        do {
-            response = try await client.send(
-                .init(
-                    url: options.url, headers: headers, body: body, timeout: options.timeout,
-                    responseBytesMax: Self.responseBytesMax))
-        } catch {
-            record(outage: error.description)
-            return .failure(error)
+    private static func suspended(after failure: String) -> Outcome {
+        .failure(.failed("requests are suspended after: " + failure))
+    }
+
+    private func run(_ entries: [CallbackQueue<Job>.Entry]) {
+        for entry in entries {
+            BackgroundTasks.start { [self] in
+                let outcome = await outcome(of: entry.request)
+                run(
+                    state.withLock {
+                        $0.queue.finish(entry)
+                        return $0.queue.start()
+                    })
+                entry.request.completion(outcome)
+            }
         }
-        // Other errors may be caused by one client's input, and must not lock out the others.
-        let isOutage = [502, 503, 504].contains(response.status)
-        record(outage: isOutage ? "status \(response.status)" : nil)
+    }
+
+    /// Sends the request, unless its time in the queue has made that pointless.
+    private func outcome(of job: Job) async -> Outcome {
+        let (query, now) = (job.query, environment.now())
+        let isLate = query.waitMax.map { now > job.queuedAt + $0 } ?? false
+        if isLate || query.cancellation?.isCancelled == true { return .failure(.busy) }
+        let tenant = query.client.tenant
+        let known = state.withLock { state -> Outcome? in
+            if let decision = state.cache.value(for: job.key, of: tenant, now: now) {
+                return .success(decision)
+            }
+            return state.circuits.admit(tenant, now: now, timeout: options.timeout)
+                .map(Self.suspended)
+        }
+        if let known { return known }
+        let result = await send(query.body)
+        record(Outage(result), query)
         do {
+            let response = try result.get()
             let decision = try CallbackResponse.parse(response, fields: fields)
-            keep(decision, key: key, bytes: response.body.count, askedAt: askedAt)
+            keep(decision, job, bytes: response.body.count, askedAt: now)
             return .success(decision)
         } catch {
             return .failure(error)
         }
     }
 
-    private func keep(_ decision: CallbackResponse, key: [UInt8], bytes: Int, askedAt: Instant) {
+    private func send(_ body: [UInt8]) async -> Result<OutboundHTTP.Response, OutboundHTTP.Failure>
+    {
+        let request = OutboundHTTP.Request(
+            url: options.url, headers: headers, body: body, timeout: options.timeout,
+            responseBytesMax: Self.responseBytesMax)
+        do {
+            return .success(try await client.send(request))
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private func keep(_ decision: CallbackResponse, _ job: Job, bytes: Int, askedAt: Instant) {
         var time = options.cacheTime
         if decision.result != .allow { time = min(time, Self.denialCacheTime) }
         if let expiry = decision.expiresAt {
@@ -122,28 +170,23 @@ final class Callback: Sendable {
             time = min(time, .seconds(Int(min(max(remaining, 0), 86_400))))
         }
         guard time > .zero else { return }
+        // A refused client can claim any tenant, so refusals are not charged to one.
+        let tenant = decision.result == .allow ? job.query.client.tenant : nil
         let discarded = state.withLock {
-            $0.cache.insert(decision, for: key, bytes: bytes, expiry: askedAt + time)
+            $0.cache.insert(
+                decision, for: job.key, of: tenant, bytes: bytes, expiry: askedAt + time)
         }
         withExtendedLifetime(discarded) {}
     }
 
-    /// Tells the circuit breaker why the server seems to be down, or nil if it has responded.
-    private func record(outage: String?) {
+    /// Tells the circuit breakers why the server seems to be down, or nil if it has responded.
+    private func record(_ outage: Outage?, _ query: Query) {
+        if outage?.kind == .aborted, query.body.count > Self.ordinaryRequestBytesMax { return }
         let now = environment.now()
-        let hasChanged = state.withLock { state in
-            let wasOpen = state.breaker.isOpen
-            if let outage {
-                state.lastFailure = outage
-                state.breaker.recordFailure(now: now)
-            } else {
-                state.breaker.recordSuccess()
-            }
-            return state.breaker.isOpen != wasOpen
+        let change = state.withLock { state in
+            guard let outage else { return state.circuits.recordResponse(for: query.client.tenant) }
+            return state.circuits.record(outage, of: query.client, now: now)
         }
-        guard hasChanged else { return }
-        environment.warn(
-            outage.map { "\(name): suspending requests until the callback responds again: \($0)" }
-                ?? "\(name): the callback responds again")
+        if let change { environment.warn("\(name): \(change)") }
     }
 }

@@ -10,6 +10,9 @@ struct CallbackAuthenticator: Authenticator {
 
     private let callback: Callback
     private let rule: TenantRule
+    /// How long a login may wait in the queue, by listener. It leaves time for the response within
+    /// `connectTimeout`; otherwise a long queue would get answers only for closed connections.
+    private let waitMax: [String: Duration]
     private let wallTime: @Sendable () -> WallTime
 
     init(
@@ -19,6 +22,10 @@ struct CallbackAuthenticator: Authenticator {
             "authentication.http", configuration.authentication.http,
             fields: ["user", "tenant", "rules", "expiresAt"], environment)
         rule = configuration.tenancy.rule
+        let timeout = configuration.authentication.http.timeout
+        waitMax = configuration.listeners.reduce(into: [:]) {
+            $0[$1.name] = max($1.connectTimeout - timeout, $1.connectTimeout / 2)
+        }
         wallTime = environment.wallTime
     }
 
@@ -27,7 +34,12 @@ struct CallbackAuthenticator: Authenticator {
     ) -> AuthenticationResult? {
         guard request.method == nil else { return .notMine }
         let claimed = rule.principal(request.username ?? "", request)
-        return callback.ask(Self.body(request, claimed)) {
+        let query = Callback.Query(
+            body: Self.body(request, claimed),
+            client: CallbackClient(
+                tenant: claimed.tenant, address: request.peerAddress, clientID: request.clientID),
+            cancellation: request.cancellation, waitMax: waitMax[request.listener])
+        return callback.ask(query) {
             completion(result($0, request, claimed))
         }.map { result($0, request, claimed) }
     }
@@ -60,7 +72,7 @@ struct CallbackAuthenticator: Authenticator {
     }
 
     private static func body(_ request: AuthenticationRequest, _ claimed: Principal) -> [UInt8] {
-        var body = CallbackBody()
+        var body = JSONObjectWriter()
         body.add("clientID", request.clientID)
         body.add("username", request.username)
         if let password = request.password {
@@ -84,7 +96,7 @@ struct CallbackAuthenticator: Authenticator {
     }
 
     private static func json(_ certificate: PeerCertificate) -> [UInt8] {
-        var body = CallbackBody()
+        var body = JSONObjectWriter()
         body.add("commonName", certificate.commonName)
         body.add("organization", certificate.organization)
         body.add("organizationalUnit", certificate.organizationalUnit)

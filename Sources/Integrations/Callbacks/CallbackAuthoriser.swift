@@ -18,7 +18,7 @@ struct CallbackAuthoriser: Authoriser {
         _ action: AccessAction, of client: ClientIdentity,
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
-        var body = CallbackBody()
+        var body = JSONObjectWriter()
         switch action {
         case .connect: body.add("action", "connect")
         case .publish(let topic, let qos, let retain):
@@ -37,11 +37,17 @@ struct CallbackAuthoriser: Authoriser {
         body.add("user", client.user)
         body.add("clientID", client.clientID)
         body.add("address", client.peerAddress)
-        return callback.ask(body.bytes) { completion(Self.verdict($0)) }.map(Self.verdict)
+        let query = Callback.Query(
+            body: body.bytes,
+            client: CallbackClient(
+                tenant: client.tenant, address: client.peerAddress, clientID: client.clientID),
+            cancellation: client.cancellation, waitMax: CallbackConfiguration.checkWaitMax)
+        return callback.ask(query) { completion(Self.verdict($0)) }.map(Self.verdict)
     }
 
     private static func verdict(_ outcome: Callback.Outcome) -> AccessVerdict {
         switch outcome {
+        case .failure(.busy): .failed(reason: AccessVerdict.overloadReason)
         case .failure(let failure): .failed(reason: "the authorisation callback failed: \(failure)")
         case .success(let decision):
             decision.result == .allow

@@ -17,6 +17,11 @@ struct CallbackResponse: Decodable, Sendable {
     /// Seconds since 1970.
     var expiresAt: Double?
 
+    /// A denial and not a failure, because `ByPassPermCheckError` would let the client through.
+    static let requestTooLong = CallbackResponse(
+        result: .deny,
+        reason: "not asked, because the request is longer than \(Callback.requestBytesMax) bytes")
+
     /// Reads no value, so that a dictionary of these gives the names of an object's fields.
     private struct Skipped: Decodable {
         init(from decoder: any Decoder) {}

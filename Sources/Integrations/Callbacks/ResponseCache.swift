@@ -20,6 +20,8 @@ package struct ResponseCache<Value: Sendable>: Sendable {
 
     package init(bytesMax: Int) { self.bytesMax = bytesMax }
 
+    var bytes: Int { newer.bytes + older.bytes }
+
     package func value(for key: [UInt8], now: Instant) -> Value? {
         guard let entry = newer.entries[key] ?? older.entries[key], now < entry.expiry else {
             return nil

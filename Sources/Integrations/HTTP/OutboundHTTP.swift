@@ -39,6 +39,8 @@ package final class OutboundHTTP: Sendable {
     package enum Failure: Error, Equatable, CustomStringConvertible {
         /// `requestsMax` requests are in flight, so this one was not sent.
         case busy
+        /// No connection could be opened.
+        case unreachable(String)
         case timedOut
         case failed(String)
 
@@ -46,7 +48,7 @@ package final class OutboundHTTP: Sendable {
             switch self {
             case .busy: "too many requests are waiting for a response"
             case .timedOut: "no complete response within the timeout"
-            case .failed(let reason): reason
+            case .unreachable(let reason), .failed(let reason): reason
             }
         }
     }
@@ -118,11 +120,12 @@ package final class OutboundHTTP: Sendable {
     private func failure(_ cause: HTTPFailure, at origin: HTTPOrigin) -> Failure {
         let start = "cannot connect to \(origin.authority): "
         return switch cause {
-        case .connectTimedOut, .timedOut: .timedOut
-        case .nameNotFound: .failed(start + "name not found")
-        case .untrustedCertificate: .failed(start + "\(cause); see \(authoritiesOption)")
+        case .connectTimedOut: .unreachable(start + Failure.timedOut.description)
+        case .timedOut: .timedOut
+        case .nameNotFound: .unreachable(start + "name not found")
+        case .untrustedCertificate: .unreachable(start + "\(cause); see \(authoritiesOption)")
         case .unreachable, .certificateForOtherName, .notTLS, .handshakeFailed:
-            .failed(start + cause.description)
+            .unreachable(start + cause.description)
         case .invalid, .bodyTooLong, .broken: .failed(cause.description)
         }
     }

@@ -125,6 +125,37 @@ class HTTPClientTests(harness.ClusterTest):
             self.assertEqual(list(pool.map(node.login, "abcd")), [UNAVAILABLE] * 4)
         harness.wait_until(lambda: "no complete response within the timeout" in node.log)
 
+    def test_a_tenant_whose_requests_hang_leaves_connections_to_others(self):
+        release = threading.Event()
+        server = self.server(lambda request: (request.json["tenant"] == "quiet" or release.wait(30)) and ALLOW)
+        node = self.start(server.url, connections=8)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            logins = [pool.submit(node.login, f"slow-{number}", user="acme/ann") for number in range(12)]
+            harness.wait_until(lambda: len(server.requests) == 7)
+            self.assertEqual(node.login("other", user="quiet/bob"), 0)
+            self.assertEqual(len(server.requests), 8)
+            release.set()
+            self.assertEqual([login.result() for login in logins], [0] * 12)
+
+    def test_no_request_is_sent_for_a_closed_connection(self):
+        release = threading.Event()
+        server = self.server(lambda _: release.wait(30) and ALLOW)
+        node = self.start(server.url, further={"listeners.tcp.connectTimeout": "1s"}, connections=1)
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            concurrent.futures.wait([pool.submit(node.login, name) for name in "abcd"])
+        release.set()
+        harness.wait_until(lambda: node.login("later") == 0)
+        self.assertEqual({request.json["clientID"] for request in server.requests[1:]}, {"later"})
+
+    def test_failures_of_one_tenant_and_long_requests_do_not_suspend_others(self):
+        server = self.server(lambda request: (503, b"") if request.json["tenant"] == "acme" else ALLOW)
+        node = self.start(server.url)
+        self.assertEqual({node.login(f"long-{number}", password=b"\1" * 20_000) for number in range(6)}, {0x86})
+        self.assertEqual(server.requests, [])
+        self.assertEqual({node.login(f"bad-{number}", user="acme/ann") for number in range(6)}, {UNAVAILABLE})
+        harness.wait_until(lambda: "suspending requests of tenant" in node.log)
+        self.assertEqual(node.login("other", user="quiet/bob"), 0)
+
     def test_a_hanging_server_does_not_delay_another(self):
         logins, actions = self.server(), self.server()
         node = self.start(logins.url, further={"authorisation.http.url": actions.url}, connections=1)

@@ -35,12 +35,12 @@ struct AuthorizationTracker {
     /// Passes each action to `check`, which returns its verdict, or nil if that follows later under
     /// the token. An action fails if there is no room for it or if its verdict is too late.
     mutating func begin(
-        _ authorization: PendingAuthorization, _ timers: inout TimerWheel, now: Instant,
+        _ authorization: PendingAuthorization, _ timers: inout TimerWheel, deadline: Instant,
         check: (AccessAction, _ token: UInt64) -> AccessVerdict?
     ) {
         guard pending.count < WorkerLimits.pendingAuthorizationsMax,
             authorization.actions.count <= WorkerLimits.accessChecksMax
-        else { return authorization.failRemaining("too many authorization checks are pending") }
+        else { return authorization.failRemaining(AccessVerdict.overloadReason) }
         lastNumber &+= 1
         for (position, action) in authorization.actions.enumerated() {
             authorization.verdicts[position] = check(action, lastNumber << 16 | UInt64(position))
@@ -49,7 +49,7 @@ struct AuthorizationTracker {
         guard authorization.waiting > 0 else { return }
         pending[lastNumber] = authorization
         authorization.timer = timers.schedule(
-            at: now + WorkerLimits.authorizerTimeout, token: lastNumber,
+            at: deadline, token: lastNumber,
             kind: TimerKind.access.rawValue)
     }
 

@@ -175,7 +175,10 @@ extension Worker {
         let authorization = PendingAuthorization(session.ref, purpose, actions)
         var identity = identity(session)
         if purpose != .standing { identity.cancellation = authorizations.requests.next }
-        authorizations.begin(authorization, &timers, now: now) { action, token in
+        let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
+        let timeout =
+            isCallback ? CallbackConfiguration.verdictTime : WorkerLimits.authorizerTimeout
+        authorizations.begin(authorization, &timers, deadline: now + timeout) { action, token in
             port.authorize(action, of: identity, token: token)
         }
         if purpose != .standing, authorization.waiting > 0 {
@@ -215,12 +218,13 @@ extension Worker {
     }
 
     /// Applies the tenant's error policy to a verdict: `bypassPermissionCheckError` turns a failure
-    /// into permission.
+    /// into permission, unless it is an overload, which a client can cause.
     private func settled(_ verdict: AccessVerdict, _ session: SessionHandle) -> AccessVerdict {
         guard case .failed(let reason) = verdict else { return verdict }
         report(.accessControlError, session) { .access(.accessControlError(cause: reason)) }
         let isConsent =
             tenants[session.pointee.tenant].pointee.settings.bypassPermissionCheckError
+            && reason != AccessVerdict.overloadReason
         return isConsent ? .allowed(needsDeliveryCheck: false) : verdict
     }
 }

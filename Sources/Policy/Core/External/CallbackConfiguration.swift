@@ -9,13 +9,17 @@ package struct CallbackConfiguration: Equatable, Sendable {
     package var cacheTime = Duration.seconds(30)
     package var connections = 64
 
+    /// How long an authorisation check may wait in the queue.
+    package static let checkWaitMax = Duration.seconds(25)
+    /// How long a loop waits for a verdict. It exceeds `checkWaitMax` plus the longest `timeout`.
+    package static let verdictTime = Duration.seconds(35)
+
     package init() {}
 
     static let authenticationRows = rows(
         "authentication.http", \.authentication.http, timeoutMax: .seconds(30),
         "URL that decides whether a client may log in, for the method `http`.")
 
-    // The timeout must end before the 5 s for which a loop waits for the verdict.
     static let authorisationRows = rows(
         "authorisation.http", \.authorisation.http, timeoutMax: .seconds(4),
         "URL that must allow each connect, publish and subscribe, in addition to the rules.")

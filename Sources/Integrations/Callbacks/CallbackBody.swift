@@ -1,4 +1,0 @@
-import Policy
-
-/// The JSON object of a callback request. Equal requests have equal bytes, which key the cache.
-typealias CallbackBody = JSONObjectWriter
