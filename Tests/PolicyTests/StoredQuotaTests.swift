@@ -40,7 +40,11 @@ struct StoredQuotaTests {
         try numbers.map { try .user("user\($0)", in: tenant) }
     }
 
-    @Test("at its quota a tenant can delete and change passwords, and the operator can add keys")
+    @Test(
+        """
+        [setting TotalStoredRecordBytes] at its quota a tenant can delete and change passwords, \
+        and the operator can add keys
+        """)
     func quota() throws {
         #expect(change(try users(0..<10, in: acme)))
         try setQuota("1KiB")

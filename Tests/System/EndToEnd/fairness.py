@@ -6,27 +6,42 @@ or if its p99 in the noisy phases exceeded --p99. APUS_BINARY names the broker; 
 """
 
 import argparse
+import collections
+import contextlib
 import os
 import re
 import subprocess
 import sys
+import time
 
 import harness
+from mock_server import MockServer
 
 AGGRESSORS = ["quota", "fan-out", "flood", "pair-flood", "slow-subscriber", "slow-member", "backlog", "broadcast",
-              "subscribe", "retained", "logins", "rules", "users", "api"]
+              "subscribe", "retained", "logins", "rules", "users", "api", "callback", "webhook"]
+# These run another aggressor against a broker that depends on a slow outside service.
+SERVICE_AGGRESSORS = {"callback": "logins", "webhook": "subscribe"}
 PASSWORD = "secret"
 SUMMARY = re.compile(r"quiet tenant: (\d+) lost, (\d+) refused, (\d+) disconnects, (\d+) failed logins, "
                      r"(\d+) failed health checks, p99 (\d+) us quiet and (\d+) us noisy")
 COLUMNS = ["Aggressor", "Nodes", "Lost", "Refused", "Disconnects", "Logins", "Health", "p99 quiet", "p99 noisy"]
 
 
-def broker_options(aggressor, node_count):
+def slow_service(request):
+    time.sleep(0.02 if request.path == "/login" else 0.25)
+    return 200, {"result": "allow" if request.path == "/login" and request.json["password"] == PASSWORD else "deny"}
+
+
+def broker_options(aggressor, node_count, service):
     options = {"loops": 2 if node_count == 1 else 1, "limits.queuedBytes": "256MiB"}
     if aggressor == "quota":
         options["tenants.noisy.InBoundBandWidth"] = "250KiB"
     if aggressor == "logins":
         options["authentication.order"] = "store"
+    if aggressor == "callback":
+        options |= {"authentication.order": "http", "authentication.http.url": service.url + "/login"}
+    if aggressor == "webhook":
+        options["webhooks.urls"] = service.url + "/events"
     return options
 
 
@@ -40,13 +55,16 @@ def add_users(nodes):
 
 def measure(aggressor, node_count, arguments):
     """Returns the numbers of the summary line, or None if the run failed before it."""
-    with harness.Cluster() as cluster:
-        nodes = cluster.start(node_count, broker_options(aggressor, node_count))
-        command = [os.path.join(os.path.dirname(harness.BINARY), "apus-perf"), "fairness", "--aggressor", aggressor,
+    with contextlib.closing(MockServer(slow_service)) as service, harness.Cluster() as cluster:
+        service.requests = collections.deque(maxlen=1)
+        nodes = cluster.start(node_count, broker_options(aggressor, node_count, service))
+        command = [os.path.join(os.path.dirname(harness.BINARY), "apus-perf"), "fairness",
+                   "--aggressor", SERVICE_AGGRESSORS.get(aggressor, aggressor),
                    "-h", ",".join(node.listeners["tcp"] for node in nodes), "--admin", nodes[0].listeners["http"],
                    "-V", "5", "-q", "1", "-k", "5", "--cross-nodes", *arguments]
         if aggressor == "logins":
             add_users(nodes)
+        if aggressor in ("logins", "callback"):
             command += ["-P", PASSWORD]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     found = SUMMARY.search(done.stdout)

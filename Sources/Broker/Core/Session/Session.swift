@@ -130,6 +130,9 @@ struct Session: ~Copyable {
     /// Returns a copy. Use `names` for read-only access.
     var clientID: [UInt8] { [UInt8](names.clientID) }
     var principal: [UInt8] { [UInt8](names.principal) }
+
+    /// One and a half times the keep alive [MQTT-3.1.2-22].
+    var keepAliveSpan: Duration { .milliseconds(Int(keepAlive) * 1500) }
     /// The identifier of the session in events: `user/clientID`.
     var eventID: String {
         String(decoding: names.principal, as: UTF8.self) + "/"

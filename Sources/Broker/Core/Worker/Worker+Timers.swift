@@ -17,13 +17,8 @@ extension Worker {
         session.pointee.timer = .none
         guard session.pointee.keepAlive > 0 else { return }
         session.pointee.timer = timers.schedule(
-            at: session.pointee.lastReceived + keepAliveSpan(session),
+            at: session.pointee.lastReceived + session.pointee.keepAliveSpan,
             token: session.token, kind: TimerKind.keepAlive.rawValue)
-    }
-
-    /// One and a half times the keep alive [MQTT-3.1.2-22].
-    private func keepAliveSpan(_ session: SessionHandle) -> Duration {
-        .milliseconds(Int(session.pointee.keepAlive) * 1500)
     }
 
     func fireTimers() {
@@ -113,7 +108,7 @@ extension Worker {
         {
             session.pointee.lastReceived = now
         }
-        if now - session.pointee.lastReceived < keepAliveSpan(session) {
+        if now - session.pointee.lastReceived < session.pointee.keepAliveSpan {
             armKeepAlive(session)
         } else if now < timeoutsDeferredUntil {
             session.pointee.timer = timers.schedule(
