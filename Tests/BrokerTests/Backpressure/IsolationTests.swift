@@ -188,6 +188,9 @@ struct IsolationTests {
         #expect(rig.publish(publisher, "q") == "0x0")
         #expect(rig.settle { fast.received.count == 2 })
         #expect(rig.drops(.overflow) + rig.drops(.groupUnavailable) == 3)
+        #expect(rig.count(.subscriberIsolated) == 1)
+        rig.end(fast)
+        if expiry == 0 { #expect(rig.publish(publisher, "q") == "0x97") }
     }
 
     @Test(

@@ -165,6 +165,20 @@ class QueryTests(harness.ClusterTest):
         statuses = [self.node.api("PUT", f"/messages/{key}", self.message("orders")).status for key in "abb"]
         self.assertEqual(statuses, [200, 429, 429])
 
+    def test_an_abandoned_session_fails_a_publish_only_until_it_is_isolated(self):
+        self.node.api("PUT", f"/tenants/{self.tenant}", {"settings": {"SessionInboxSize": 1}})
+        self.offline("abandoned", "orders")
+
+        def publish():
+            return self.node.api("POST", "/publish", self.message("orders")).status
+
+        self.assertEqual([publish(), publish()], [200, 429])
+        backend = self.client(0, "backend")
+        backend.subscribe("orders", 1)
+        self.assertEqual(publish(), 200)
+        backend.unsubscribe("orders")
+        harness.wait_until(lambda: publish() == 200)
+
     def test_only_the_selected_clients_are_disconnected(self):
         bobs = [self.client(node, f"bob-{node}", user="bob", clean=node != 1) for node in range(3)]
         named, last = self.client(0, "named"), self.client(2, "last")

@@ -436,6 +436,10 @@ extension Worker {
     func fanOutLegDone(_ tracker: TrackerRef) {
         guard let done = trackers.finishLeg(of: tracker) else { return }
         if done.delayedPlan != 0 { isolation.plans.endDelay(done.delayedPlan, now: now) }
+        // Once others have moved on, a backlog that grew offline must not delay them on its return.
+        if done.missedBy != 0, let full = isolation.takeBypassed(by: done) {
+            _ = charge(full.key, clientID: full.clientID, hasBudget: false)
+        }
         finish(done.origin, done.outcome)
     }
 

@@ -20,6 +20,18 @@ struct SubscriberIsolation {
     var budgets = DelayBudgets()
     var delayers = RecentDelayers()
     var essential = EssentialQueues()
+    /// The full queue that has last dropped a message, unless it is isolated or may be essential.
+    var lastMiss: (key: SubscriberKey, clientID: [UInt8])?
+
+    /// Returns the full queue that has missed this finished publish, if another subscriber took it.
+    mutating func takeBypassed(
+        by publish: PublishTracker
+    ) -> (key: SubscriberKey, clientID: [UInt8])? {
+        guard !publish.outcome.reasonCode.isFailure, lastMiss?.key.hash == publish.missedBy,
+            lastMiss?.key.tenant == publish.source?.tenant
+        else { return nil }
+        return lastMiss.take()
+    }
 
     /// Whether all stored queues of the tenant get the standard treatment.
     @inline(__always)

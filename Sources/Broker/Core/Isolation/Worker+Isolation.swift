@@ -75,11 +75,13 @@ extension Worker {
 
     /// Charges a subscriber for one review interval. Returns whether it is isolated. It has no
     /// budget of its own once the subscribers of its `origin` have used up theirs together.
-    private func charge(_ key: SubscriberKey, origin: SubscriberKey? = nil, clientID: [UInt8])
-        -> Bool
-    {
+    func charge(
+        _ key: SubscriberKey, origin: SubscriberKey? = nil, clientID: [UInt8],
+        hasBudget: Bool = true
+    ) -> Bool {
         let tenant = tenants[key.tenant]
-        var budget = Duration.seconds(tenant.pointee.settings.slowConsumerBudgetSeconds)
+        var budget = Duration.seconds(
+            hasBudget ? tenant.pointee.settings.slowConsumerBudgetSeconds : 0)
         func debit(_ key: SubscriberKey) -> DelayBudgets.Balance? {
             guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
                 return nil

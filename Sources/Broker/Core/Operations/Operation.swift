@@ -276,6 +276,8 @@ struct PublishTracker {
     var isMissed = false
     /// The number of shared groups that have no copy of it for that reason.
     var missedGroups: UInt32 = 0
+    /// The `SubscriberKey.hash` of the first such subscriber that is not isolated; 0 for none.
+    var missedBy: UInt64 = 0
 
     /// A message that full queues have dropped is refused only if no subscriber has taken it.
     var finalOutcome: PublishOutcome {
@@ -284,7 +286,10 @@ struct PublishTracker {
         let isTaken =
             !plan.ownTokens.isEmpty || !plan.otherTokens.isEmpty
             || plan.groups.count { $0.memberCount > 0 } > missedGroups
-        return isTaken ? outcome : .queueFull
+        if isTaken { return outcome }
+        // An isolated subscriber does not fail an API request.
+        if case .admin = origin, missedBy == 0 { return .noMatchingSubscribers }
+        return .queueFull
     }
 }
 

@@ -213,10 +213,15 @@ extension Worker {
         guard tenants.queuePolicy(task.tenant).isolates, let tracker = task.tracker else {
             return false
         }
-        trackers.recordMiss(of: tracker, isShared: task.isShared || task.isForGroup(receiver))
-        guard tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return true }
-        let name = SessionName(
-            tenant: tenants.name(of: task.tenant), clientID: Array(task.receivers[receiver]))
+        let (policy, clientID) = (tenants.queuePolicy(task.tenant), task.receivers[receiver])
+        let key = SubscriberKey(task.tenant, clientID: clientID)
+        let treatment = isolation.treatment(of: clientID, task.tenant, policy, now: now)
+        let isFirst = trackers.recordMiss(
+            of: tracker, by: treatment == .isolated ? nil : key,
+            isShared: task.isShared || task.isForGroup(receiver))
+        if isFirst, treatment == .standard { isolation.lastMiss = (key, Array(clientID)) }
+        guard policy.hasEssentialSubscribers else { return true }
+        let name = SessionName(tenant: tenants.name(of: task.tenant), clientID: Array(clientID))
         if task.returning.flatMap({ isEssential($0.group, task.tenant) }) == true
             || isEssential(name, task.tenant, missed: tracker) == true
         {
