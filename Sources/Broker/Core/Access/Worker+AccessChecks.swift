@@ -94,6 +94,9 @@ extension Worker {
         let authorization = queryAuthorizer(actions, .connect, session)
         if authorization.waiting == 0 {
             connectAuthorizationCompleted(authorization, session)
+        } else if session.pointee.pause.isPaused {
+            // As during a login, the socket is read to notice that the client has given up.
+            port.resumeInput(session.pointee.connection)
         }
     }
 
@@ -204,7 +207,11 @@ extension Worker {
         withSession(authorization.session) { session in
             if authorization.purpose != .standing { authorizations.requests.end(session.index) }
             switch authorization.purpose {
-            case .connect: connectAuthorizationCompleted(authorization, session)
+            case .connect:
+                if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
+                    port.pauseInput(session.pointee.connection)
+                }
+                connectAuthorizationCompleted(authorization, session)
             case .standing: reauthorizationCompleted(authorization, session)
             case .packet:
                 // If compiled rules have replaced per-action authorization, the packet will not use
