@@ -16,6 +16,10 @@ package struct Login: Equatable, Sendable {
     /// The user name as the client sent it, including any `tenant/` prefix.
     package var name: String
     package var method: Method
+    /// `tenancy.fromUsername` at the time of the login.
+    package var prefixNamesTenant = false
+    /// The value that `tenancy.map` or `tenancy.fallback` must still turn into the client's tenant.
+    package var tenantValue: ExactName?
 }
 
 extension ClientIdentity {

@@ -44,6 +44,18 @@ package final class LoginGrant: Equatable, Sendable {
     }
 
     /// Returns the principal of a client with this grant. `user` is never split at a slash.
+    package func principal(
+        user: String, stated: StatedTenant, _ request: AuthenticationRequest, _ rule: TenantRule
+    ) throws(AuthenticationRefusal) -> Principal {
+        let (tenant, value) = try rule.choose(stated, username: request.username ?? "", request)
+        var principal = Principal(tenant: tenant, user: user)
+        principal.login = Login(
+            name: tenant == .standard ? user : "\(tenant.text)/\(user)", method: .external(self),
+            prefixNamesTenant: rule.fromUsername, tenantValue: value)
+        return principal
+    }
+
+    /// Returns the principal of a client with this grant. `user` is never split at a slash.
     /// Returns nil if `tenant` contradicts the client's certificate.
     package func principal(
         user: String, tenant: TenantName?, _ request: AuthenticationRequest, _ rule: TenantRule
