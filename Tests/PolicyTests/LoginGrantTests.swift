@@ -11,8 +11,8 @@ struct LoginGrantTests {
         clientID: String = "pump"
     ) throws -> AccessVerdict {
         let grant = try LoginGrant(source: 1, expiry: nil, rules: rules, origin: "token")
-        let principal = try #require(
-            grant.principal(user: "ann", tenant: nil, AuthenticationRequest(), TenantRule()))
+        let principal = try grant.principal(
+            user: "ann", stated: .unstated, AuthenticationRequest(), TenantRule())
         let client = ClientIdentity(principal, clientID: clientID, peerAddress: "")
         let outer = FileAuthoriser(table).permissions(for: client)
         guard case .compiled(let compiled) = ExternalAccess().restrict(outer, of: client) else {
@@ -74,8 +74,10 @@ struct LoginGrantTests {
         request.certificate?.organization = "acme"
         var rule = TenantRule()
         rule.fromCertificate = .organization
-        let tenants = [nil, TenantName("acme"), TenantName("other")].map {
-            grant.principal(user: "ann", tenant: $0, request, rule)?.tenant.text
+        let tenants = [
+            StatedTenant.unstated, .value("acme", source: ""), .value("other", source: ""),
+        ].map {
+            try? grant.principal(user: "ann", stated: $0, request, rule).tenant.text
         }
         #expect(tenants == ["acme", "acme", nil])
     }

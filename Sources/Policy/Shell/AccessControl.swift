@@ -15,6 +15,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var authenticator: any Authenticator
         var authoriser: any Authoriser
         var options: Configuration.Authentication
+        var rule: TenantRule
         /// The bans of the last successful load.
         var loadedBans: BanTable
         /// `loadedBans`, plus the bans of the last reload if that failed on another file.
@@ -26,8 +27,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
             _ store: ConfigurationStore
         ) {
-            authenticator = AccessControl.authenticator(
-                configuration, passwords, store, files.external)
+            let chain = AccessControl.authenticator(configuration, passwords, store, files.external)
+            rule = configuration.tenancy.rule
+            authenticator =
+                rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
             external = files.external
             let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
             authoriser = StoredRulesAuthoriser(within: file, store: store)
@@ -74,7 +77,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
 
     /// `random` returns the requested number of unpredictable bytes.
     package init(
-        _ configuration: Configuration, external: ExternalAccess.Loader? = nil,
+        _ configuration: Configuration, external: ExternalAccess.Loader? = nil, processors: Int = 1,
         wallTime: @escaping @Sendable () -> WallTime,
         random: @escaping @Sendable (Int) -> [UInt8]
     ) throws(PolicyFileError) {
@@ -87,7 +90,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         store = ConfigurationStore(tenants: tenants, helper: parser)
         store.admitsUsers = authentication.order.contains(.store)
         let pool = BlockingPool(
-            threadCount: authentication.hashThreads, queueLimit: authentication.hashQueue)
+            threadCount: authentication.hashThreadCount(processors: processors),
+            queueLimit: authentication.hashQueue)
         passwords = PasswordAuthenticator(
             files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
             wallTime: wallTime, random: random)
@@ -166,6 +170,11 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             ($0.authoriser, $0.options, $0.external)
         }
         guard isLoginValid(client, options) else { return .compiled(Self.revoked) }
+        if let value = client.login?.tenantValue,
+            parts.withLock({ $0.rule.tenant(for: value) }) != client.tenant
+        {
+            return .compiled(Self.tenantChanged)
+        }
         return external.restrict(authoriser.permissions(for: client), of: client)
     }
 
@@ -186,6 +195,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         EventCause(BanSource.store.describe("the client is banned")))
     private static let tenantRemoved = noAccess(
         EventCause("the client's tenant was removed", "tenancy.unknown"))
+    private static let tenantChanged = noAccess(
+        EventCause("the login no longer leads to this tenant", "tenancy.map", "tenancy.fallback"))
     private static let revoked = noAccess(
         EventCause(
             "the user was removed, its password changed, or its login method was turned off",

@@ -72,6 +72,14 @@ extension AdminRequest {
 
     /// Applies a batch. Returns nil if one of its conditions does not hold.
     func change(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
+        guard caller.tenant != nil, batch.contains(where: \.key.kind.canBeLocked) else {
+            return try await propose(batch)
+        }
+        return try await changeUnlocked(batch)
+    }
+
+    /// Like `change`, but does not check for locked records.
+    func propose(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
         let (store, growth) = (configurationStore, try admit(batch))
         defer { store.finish(growth) }
         let response = await client.ask(.changeConfiguration(batch), .any(0))

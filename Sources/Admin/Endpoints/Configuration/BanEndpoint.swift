@@ -71,6 +71,7 @@ enum BanEndpoint {
         let tenant: String?
         let expiresAt: UInt64?
         let reason: String?
+        let locked: Bool?
         let revision: UInt64
 
         init(_ ban: StoredBan, _ revision: UInt64) {
@@ -83,6 +84,7 @@ enum BanEndpoint {
             tenant = ban.tenant?.text
             expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
             reason = ban.reason.isEmpty ? nil : ban.reason
+            locked = ban.isLocked ? true : nil
             self.revision = revision
         }
     }
@@ -109,13 +111,14 @@ enum BanEndpoint {
         try request.allowQuery("tenant")
         _ = try request.tenantOrCluster()
         let (body, now) = (try request.decode(Body.self), request.wallTime)
-        let ban = try body.ban(in: request.tenantOrCluster(inBody: body.tenant), now: now)
+        var ban = try body.ban(in: request.tenantOrCluster(inBody: body.tenant), now: now)
         guard ban.until > now else {
             throw .invalidRecord("'expiresAt' is in the past; give milliseconds since 1970")
         }
         if let problem = ban.problem { throw .invalidRecord(problem) }
         let subject = subject(ban.target, ban.tenant)
         request.audit.describe(subject)
+        if ban.tenant != nil { ban.isLocked = try await request.locksRecords() }
         let applied = try await request.put(ban, subject)
         return applied.response(View(ban, applied.revision))
     }
@@ -138,11 +141,13 @@ enum BanEndpoint {
         let (standard, now) = (try request.tenantOrCluster(), request.wallTime)
         let items = try request.decode(ImportBody.self).bans
         try Problem.checkImportSize("bans", items.count)
+        let locks = try await request.locksRecords()
         var batch: [StoredChange] = []
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
-                let ban = try item.ban(in: tenant, now: now)
+                var ban = try item.ban(in: tenant, now: now)
+                ban.isLocked = locks && tenant != nil
                 if ban.until > now { batch.append(try .checkedPut(ban)) }
             } catch {
                 throw error.about("bans", index)

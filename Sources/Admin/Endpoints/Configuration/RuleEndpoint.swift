@@ -16,6 +16,7 @@ enum RuleEndpoint {
     private struct PutBody: Decodable {
         var text: String
         var format: String?
+        var locked: Bool?
     }
 
     private struct View: Encodable {
@@ -23,6 +24,7 @@ enum RuleEndpoint {
         let format: String
         var text: String?
         let byteCount: Int
+        let locked: Bool?
         let revision: UInt64
         var warnings: [String]?
 
@@ -30,6 +32,7 @@ enum RuleEndpoint {
             tenant = rules.tenant?.text
             format = rules.format.rawValue
             byteCount = rules.text.utf8.count
+            locked = rules.isLocked ? true : nil
             self.revision = revision
         }
     }
@@ -63,9 +66,11 @@ enum RuleEndpoint {
         guard let format = AccessFormat(rawValue: body.format ?? "apus") else {
             throw .member("format", "one of apus, mosquitto")
         }
-        let rules = StoredRules(tenant: tenant, format: format, text: body.text)
+        var rules = StoredRules(tenant: tenant, format: format, text: body.text)
+        if body.locked == true { try request.caller.requireCluster("locking rules") }
+        if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
         let caller = request.caller
-        let (put, warnings) = try await SlowWork.run(for: caller) { () throws(Problem) in
+        let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
             let put = try StoredChange.checkedPut(rules, if: condition)
             let table = try? rules.table()
             try checkCost(table?.comparisonsMax ?? 0, caller)

@@ -47,10 +47,10 @@ enum TraceEndpoint {
                 case .event: "event"
                 }
             type = record.type
-            clientID = record.clientID
+            clientID = CredentialMask.apply(to: record.clientID)
             peer = record.peer
-            detail = record.detail
-            topic = record.topic.isEmpty ? nil : record.topic
+            detail = CredentialMask.apply(to: record.detail)
+            topic = record.topic.isEmpty ? nil : CredentialMask.apply(to: record.topic)
             let text = record.payload.flatMap { String(validating: $0, as: UTF8.self) }
             payload = text
             payloadBase64 =

@@ -32,6 +32,7 @@ package final class NodeAssembly {
         let access = try NodeStartError.inConfiguration {
             try AccessControl(
                 configuration, external: environment.externalAccess,
+                processors: LoopGroup.defaultWorkerCount,
                 wallTime: environment.wallTime, random: { SecureRandom.bytes($0) })
         }
         self.access = access

@@ -81,13 +81,13 @@ public struct Principal: Hashable, Sendable {
     }
 
     public static func == (left: Self, right: Self) -> Bool {
-        left.tenant == right.tenant && left.user == right.user
+        left.tenant == right.tenant && ExactName(left.user) == ExactName(right.user)
             && left.isSuperuser == right.isSuperuser && left.attributes == right.attributes
     }
 
     public func hash(into hasher: inout Hasher) {
         hasher.combine(tenant)
-        hasher.combine(user)
+        hasher.combine(ExactName(user))
     }
 }
 

@@ -26,16 +26,27 @@ extension ClientIdentity {
     /// The user name as the client sent it.
     package var loginName: String { login?.name ?? user }
 
-    /// The spellings with a tenant prefix that refer to this user in rules and bans. They are
-    /// distinct, and none equals `user`.
-    var qualifiedNames: [String] {
-        let qualified = "\(tenant.text)/\(user)"
-        return loginName == user || loginName == qualified ? [qualified] : [qualified, loginName]
+    /// The client's real tenant and user, as `tenant/user`.
+    var qualifiedName: ExactName { ExactName("\(tenant.text)/\(user)") }
+
+    /// The spellings with a tenant prefix that refer to this user in `deny` rules and bans. They
+    /// are distinct, and none equals `user`.
+    var qualifiedNames: [ExactName] {
+        let (qualified, sent) = (qualifiedName, ExactName(loginName))
+        return sent == ExactName(user) || sent == qualified ? [qualified] : [qualified, sent]
+    }
+
+    /// `loginName`, unless that reads like the login of another user, whose rules it must not get.
+    var unambiguousLoginName: String {
+        guard login?.prefixNamesTenant == true, TenantName.split(loginName) != nil else {
+            return loginName
+        }
+        return qualifiedName.text
     }
 
     /// True if tenant, user, client ID and address describe the client completely.
     package var isPlain: Bool {
-        !isSuperuser && attributes.isEmpty && loginName == user
-            && (login?.method ?? .anonymous) == .anonymous
+        !isSuperuser && attributes.isEmpty && ExactName(loginName) == ExactName(user)
+            && (login?.method ?? .anonymous) == .anonymous && login?.tenantValue == nil
     }
 }

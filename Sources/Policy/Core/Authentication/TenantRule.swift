@@ -22,11 +22,11 @@ package struct TenantRule: Equatable, Sendable {
 
     package init() {}
 
-    /// False if `check` accepts every login.
+    /// False if `refusal(of:)` accepts every login.
     var canRefuse: Bool { fromCertificate != .none || isRequired || checksPrefix }
 
     /// Returns the tenant and user that a client claims with `username`. The login must also pass
-    /// `check`.
+    /// `refusal(of:)`.
     package func principal(
         _ username: String, _ request: AuthenticationRequest, isSuperuser: Bool = false,
         method: Login.Method = .anonymous
@@ -34,7 +34,7 @@ package struct TenantRule: Equatable, Sendable {
         let prefixed = fromUsername ? TenantName.split(username) : nil
         var tenant = prefixed?.tenant ?? request.listenerTenant ?? fallback ?? .standard
         var login = Login(name: username, method: method, prefixNamesTenant: fromUsername)
-        if canRefuse, let choice = try? choose(for: login, request) {
+        if canRefuse, let choice = try? choose(.asClaimed, username: username, request) {
             (tenant, login.tenantValue) = choice
         }
         var principal = Principal(
@@ -43,9 +43,28 @@ package struct TenantRule: Equatable, Sendable {
         return principal
     }
 
-    /// Throws if a login that `principal` returned has no usable tenant.
-    func check(_ login: Login, _ request: AuthenticationRequest) throws(AuthenticationRefusal) {
-        _ = try choose(for: login, request)
+    /// Returns why an authenticated client must not have the tenant that `principal` gave it.
+    func refusal(
+        of principal: Principal, _ request: AuthenticationRequest
+    ) -> AuthenticationRefusal? {
+        // The tenant of a grant has been checked already.
+        guard let login = principal.login, login.grant == nil else { return nil }
+        // An unverified name must not take the place of a certificate.
+        let isTrusted = login.method != .anonymous || fromCertificate == .none
+        var expected: TenantName
+        do {
+            let stated: StatedTenant = isTrusted ? .asClaimed : .unstated
+            expected = try choose(stated, username: login.name, request).tenant
+        } catch {
+            return error
+        }
+        // The password of `acme/ann` does not identify `ann` of the certificate's tenant.
+        if case .password = login.method, fromUsername {
+            expected = TenantName.split(login.name)?.tenant ?? expected
+        }
+        guard expected != principal.tenant else { return nil }
+        return Self.refusal(
+            "the client has no certificate of the tenant in its user name", Self.certificateOption)
     }
 
     /// The tenant for a value of a certificate, a token or a callback; nil if it is refused.
@@ -53,14 +72,6 @@ package struct TenantRule: Equatable, Sendable {
 
     /// A tenant, with the value that `tenant(for:)` turned into it, if any.
     typealias Choice = (tenant: TenantName, value: ExactName?)
-
-    private func choose(
-        for login: Login, _ request: AuthenticationRequest
-    ) throws(AuthenticationRefusal) -> Choice {
-        // An unverified name must not take the place of a certificate.
-        let isTrusted = login.method != .anonymous || fromCertificate == .none
-        return try choose(isTrusted ? .asClaimed : .unstated, username: login.name, request)
-    }
 
     func choose(
         _ stated: StatedTenant, username: String, _ request: AuthenticationRequest
@@ -133,8 +144,8 @@ package struct TenantRule: Equatable, Sendable {
         let problem =
             map.isEmpty
             ? "a tenant name (1 to 64 letters, digits, '-', '_' and '.'); add it to" : "in"
-        throw Self.refusal(
-            "\(source) is \(text.excerpt), which is not \(problem) tenancy.map", option)
+        let shown = CredentialMask.apply(to: text).excerpt
+        throw Self.refusal("\(source) is \(shown), which is not \(problem) tenancy.map", option)
     }
 
     /// The tenant that the operator named for logins without one.

@@ -13,17 +13,20 @@ package struct AccessRule: Equatable, Sendable {
 
     /// A name in a rule: either an exact name or a prefix (`dev-*`).
     package enum NamePattern: Equatable, Sendable {
-        case exact(String)
-        case prefix(String)
+        case exact(ExactName)
+        case prefix(ExactName)
 
         package init(_ text: String) {
-            self = text.hasSuffix("*") ? .prefix(String(text.dropLast())) : .exact(text)
+            let scalars = text.unicodeScalars
+            self =
+                scalars.last == "*"
+                ? .prefix(ExactName(String(scalars.dropLast()))) : .exact(ExactName(text))
         }
 
-        package func matches(_ name: String) -> Bool {
+        package func matches(_ name: ExactName) -> Bool {
             switch self {
             case .exact(let wanted): name == wanted
-            case .prefix(let prefix): name.utf8.starts(with: prefix.utf8)
+            case .prefix(let prefix): name.hasPrefix(prefix)
             }
         }
 
@@ -71,20 +74,18 @@ package struct AccessRule: Equatable, Sendable {
 
     var gap: FilterPattern.Gap { isAllowing ? .nothing : .everythingBelow }
 
-    /// Whether the rule applies to this client. `user` is the client's user name in the file's
-    /// format, and `qualifiedNames` are its spellings with a tenant prefix.
-    func applies(to client: ClientIdentity, user: String, qualifiedNames: [String]) -> Bool {
-        if isMosquittoPattern { return patternApplies(clientID: client.clientID, user: user) }
-        func holds(_ patterns: [NamePattern], _ name: String) -> Bool {
-            patterns.isEmpty || patterns.contains { $0.matches(name) }
+    /// Whether the rule applies to this client.
+    func applies(to client: ClientIdentity, user: RuleUser) -> Bool {
+        if isMosquittoPattern {
+            return patternApplies(clientID: client.clientID, user: user.name.text)
         }
-        let isUser =
-            holds(users, user)
-            || users.contains { $0.hasSlash && qualifiedNames.contains(where: $0.matches) }
+        func holds(_ patterns: [NamePattern], _ name: String) -> Bool {
+            patterns.isEmpty || patterns.contains { $0.matches(ExactName(name)) }
+        }
         let isInNetwork =
             networks.isEmpty
             || client.address.map { address in networks.contains { $0.contains(address) } } ?? false
-        return isUser && isInNetwork && holds(clients, client.clientID)
+        return user.isNamed(by: self) && isInNetwork && holds(clients, client.clientID)
             && holds(tenants, client.tenant.text)
     }
 

@@ -11,6 +11,8 @@ package struct AccessTable: Equatable, Sendable {
     package var isDefaultAllow: Bool
     package let format: AccessFormat
     package let warnings: FileWarnings
+    /// True for the rules of a tenant or of a grant, which cannot refer to other tenants.
+    var isOfOneTenant = false
     /// Nil for a small table.
     private let index: RuleIndex?
 
@@ -29,6 +31,7 @@ package struct AccessTable: Equatable, Sendable {
     package static func == (left: Self, right: Self) -> Bool {
         left.rules == right.rules && left.isDefaultAllow == right.isDefaultAllow
             && left.format == right.format && left.warnings == right.warnings
+            && left.isOfOneTenant == right.isOfOneTenant
     }
 
     /// The most topic filters, or the equivalent in other work, that one check of any client tests.
@@ -40,8 +43,7 @@ package struct AccessTable: Equatable, Sendable {
     /// permissions.
     package func selection(for client: ClientIdentity) -> [Int] {
         guard let index else { return numbers(for: client) }
-        return index.groups(
-            for: client, user: format.userName(of: client), qualifiedNames: qualifiedNames(client))
+        return index.groups(for: client, user: user(client))
     }
 
     package func permissions(selection: [Int]) -> CompiledPermissions {
@@ -58,10 +60,8 @@ package struct AccessTable: Equatable, Sendable {
 
     /// Indexes of the rules that apply to a client, in ascending order. Reads every rule.
     package func numbers(for client: ClientIdentity) -> [Int] {
-        let (user, qualified) = (format.userName(of: client), qualifiedNames(client))
-        return rules.indices.filter {
-            rules[$0].applies(to: client, user: user, qualifiedNames: qualified)
-        }
+        let user = user(client)
+        return rules.indices.filter { rules[$0].applies(to: client, user: user) }
     }
 
     /// Permissions that read these rules in order, however many they are.
@@ -70,8 +70,8 @@ package struct AccessTable: Equatable, Sendable {
             numbers.map { rules[$0] }, isDefaultAllow: isDefaultAllow, format: format)
     }
 
-    private func qualifiedNames(_ client: ClientIdentity) -> [String] {
-        format == .apus ? client.qualifiedNames : []
+    private func user(_ client: ClientIdentity) -> RuleUser {
+        RuleUser(client, format: format, isSetOfOneTenant: isOfOneTenant)
     }
 
     static func emptyFileWarning(_ path: String) -> PolicyFileError {
@@ -89,6 +89,6 @@ package enum AccessFormat: String, CaseIterable, Sendable {
     /// The name that user rules and `%u` refer to. mosquitto has no tenants, so its rules see the
     /// whole login name.
     package func userName(of client: ClientIdentity) -> String {
-        self == .mosquitto ? client.loginName : client.user
+        self == .mosquitto ? client.unambiguousLoginName : client.user
     }
 }

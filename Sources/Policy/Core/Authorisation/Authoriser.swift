@@ -36,7 +36,8 @@ public struct ClientIdentity: Equatable, Sendable {
     }
 
     public static func == (left: Self, right: Self) -> Bool {
-        left.tenant == right.tenant && left.user == right.user && left.clientID == right.clientID
+        left.tenant == right.tenant && ExactName(left.user) == ExactName(right.user)
+            && ExactName(left.clientID) == ExactName(right.clientID)
             && left.address == right.address && left.isSuperuser == right.isSuperuser
             && left.attributes == right.attributes
     }

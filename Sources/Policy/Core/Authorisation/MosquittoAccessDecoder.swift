@@ -94,7 +94,7 @@ package struct MosquittoAccessDecoder {
             rule.isMosquittoPattern = true
             patterns.append(rule)
         } else {
-            rule.users = [.exact(user)]
+            rule.users = [.exact(ExactName(user))]
             topics.append(rule)
         }
     }

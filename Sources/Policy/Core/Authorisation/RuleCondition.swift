@@ -69,8 +69,8 @@ enum RuleCondition: String, CaseIterable {
     private func apply(
         value: TextLine.Word, to rule: inout AccessRule, _ line: TextLine
     ) throws(PolicyFileError) {
-        let items = value.text.split(separator: ",", omittingEmptySubsequences: false)
-            .map(String.init)
+        let items = value.text.unicodeScalars
+            .split(separator: ",", omittingEmptySubsequences: false).map { String($0) }
         guard items.count(where: \.isEmpty) <= value.emptyQuotedCount else {
             throw line.error(
                 "\(rawValue)= has an empty value",

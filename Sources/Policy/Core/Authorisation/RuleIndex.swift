@@ -27,11 +27,14 @@ final class RuleIndex: Sendable {
         /// The patterns for users, clients and tenants.
         let names: [[[UInt8]]]
         let networks: [IPNetwork]
+        /// See `RuleUser`.
+        let allowsQualifiedUser: Bool
         var pattern: [UInt8] = []
 
         init(_ rule: AccessRule) {
             names = rule.namePatterns.map { $0.map(\.bytes) }
             networks = rule.networks
+            allowsQualifiedUser = rule.isAllowing && rule.users.contains(where: \.hasSlash)
             if rule.isMosquittoPattern, let bytes = rule.filters.first?.bytes {
                 pattern = [
                     rule.isAllowing ? 1 : 0, bytes.contains(FilterPattern.userMark) ? 1 : 0,
@@ -124,12 +127,14 @@ final class RuleIndex: Sendable {
     }
 
     /// The groups that apply to a client, in ascending order. See `AccessRule.applies`.
-    func groups(for client: ClientIdentity, user: String, qualifiedNames: [String]) -> [Int] {
-        var found = unnamed + names[0].groups(for: user)
-        if names[0].hasSlash { found += qualifiedNames.flatMap(names[0].groups(for:)) }
-        found += names[1].groups(for: client.clientID) + names[2].groups(for: client.tenant.text)
+    func groups(for client: ClientIdentity, user: RuleUser) -> [Int] {
+        var found = unnamed + names[0].groups(for: user.name)
+        if names[0].hasSlash { found += user.qualifiedNames.flatMap(names[0].groups(for:)) }
+        found +=
+            names[1].groups(for: ExactName(client.clientID))
+            + names[2].groups(for: ExactName(client.tenant.text))
         return Set(found).sorted().filter {
-            rules[numbers[$0][0]].applies(to: client, user: user, qualifiedNames: qualifiedNames)
+            rules[numbers[$0][0]].applies(to: client, user: user)
         }
     }
 

@@ -1,6 +1,6 @@
 /// Finds the groups of rules whose `user=`, `client=` or `tenant=` condition matches a name.
 struct RuleNameIndex: Sendable {
-    private var exact: [String: [Int]] = [:]
+    private var exact: [ExactName: [Int]] = [:]
     private var prefixes: [ArraySlice<UInt8>: [Int]] = [:]
     private var prefixLengths: Set<Int> = []
     /// Whether a pattern includes a tenant.
@@ -19,7 +19,7 @@ struct RuleNameIndex: Sendable {
     }
 
     /// The groups are in no particular order, and may be repeated.
-    func groups(for name: String) -> [Int] {
+    func groups(for name: ExactName) -> [Int] {
         (exact[name] ?? []) + (prefixes.isEmpty ? [] : groups(withPrefixOf: ArraySlice(name.utf8)))
     }
 

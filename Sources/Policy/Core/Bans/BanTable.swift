@@ -17,8 +17,8 @@ package struct BanTable: Equatable, Sendable {
         }
     }
 
-    private var clients: [String: [Ban]] = [:]
-    private var users: [String: [Ban]] = [:]
+    private var clients: [ExactName: [Ban]] = [:]
+    private var users: [ExactName: [Ban]] = [:]
     private var networks: [(network: IPNetwork, ban: Ban)] = []
     package internal(set) var warnings = FileWarnings()
 
@@ -27,10 +27,12 @@ package struct BanTable: Equatable, Sendable {
     package var isEmpty: Bool { clients.isEmpty && users.isEmpty && networks.isEmpty }
 
     mutating func banClient(_ clientID: String, _ ban: Ban) {
-        clients[clientID, default: []].append(ban)
+        clients[ExactName(clientID), default: []].append(ban)
     }
 
-    mutating func banUser(_ user: String, _ ban: Ban) { users[user, default: []].append(ban) }
+    mutating func banUser(_ user: String, _ ban: Ban) {
+        users[ExactName(user), default: []].append(ban)
+    }
 
     mutating func banNetwork(_ network: IPNetwork, _ ban: Ban) { networks.append((network, ban)) }
 
@@ -48,7 +50,7 @@ package struct BanTable: Equatable, Sendable {
     package func bans(_ request: AuthenticationRequest, _ now: WallTime) -> Bool {
         guard !isEmpty else { return false }
         let everywhere = { (ban: Ban) in ban.tenant == nil && ban.holds(nil, now) }
-        return clients[request.clientID]?.contains(where: everywhere) == true
+        return clients[ExactName(request.clientID)]?.contains(where: everywhere) == true
             || bans(request.address, where: everywhere)
     }
 
@@ -56,8 +58,8 @@ package struct BanTable: Equatable, Sendable {
     package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
         guard !isEmpty else { return false }
         let here = { (ban: Ban) in ban.holds(client.tenant, now) }
-        let names = [client.user] + client.qualifiedNames
-        return clients[client.clientID]?.contains(where: here) == true
+        let names = [ExactName(client.user)] + client.qualifiedNames
+        return clients[ExactName(client.clientID)]?.contains(where: here) == true
             || names.contains { users[$0]?.contains(where: here) == true }
             || bans(client.address, where: here)
     }

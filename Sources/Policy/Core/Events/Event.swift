@@ -66,6 +66,14 @@ public enum EventValue: Equatable, Sendable {
         }
     }
 
+    var withoutCredentials: EventValue {
+        switch self {
+        case .text(let text): .text(CredentialMask.apply(to: text))
+        case .list(let items): .list(items.map(CredentialMask.apply(to:)))
+        case .number, .flag: self
+        }
+    }
+
     var truncatedForLog: EventValue {
         switch self {
         case .text(let text): .text(text.truncatedForLog)
@@ -96,9 +104,11 @@ extension String {
     /// have 65,535.
     private static let loggedScalarsMax = 1_024
 
+    /// Credentials are hidden first, because a truncated one would not be recognized.
     fileprivate var truncatedForLog: String {
-        let shown = unicodeScalars.prefix(Self.loggedScalarsMax)
-        return shown.endIndex == unicodeScalars.endIndex ? self : String(shown) + "..."
+        let text = CredentialMask.apply(to: self)
+        let shown = text.unicodeScalars.prefix(Self.loggedScalarsMax)
+        return shown.endIndex == text.unicodeScalars.endIndex ? text : String(shown) + "..."
     }
 
     /// The text in single quotes, escaped so that it cannot end the quotes or the line.

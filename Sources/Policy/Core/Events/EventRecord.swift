@@ -46,6 +46,13 @@ public struct EventRecord: Equatable, Sendable {
         drop?.count += dropped
     }
 
+    /// The user without credentials. The client of a channel event has not been admitted.
+    private var shownUser: String {
+        let user = subject?.user ?? ""
+        guard case .channel = event else { return CredentialMask.apply(to: user) }
+        return CredentialMask.apply(toRefusedName: user)
+    }
+
     /// The fields of the event, then those of the drop and of the cause.
     private var fields: [(name: String, value: EventValue)] {
         var fields = event.fields
@@ -72,7 +79,7 @@ public struct EventRecord: Equatable, Sendable {
         if !tenant.isEmpty { line += " tenant=" + tenant.escapedForLog }
         if let subject {
             line += " client=" + subject.clientID.quotedForLog
-            if !subject.user.isEmpty { line += " user=" + subject.user.quotedForLog }
+            if !subject.user.isEmpty { line += " user=" + shownUser.quotedForLog }
             if !subject.peer.isEmpty { line += " peer=" + subject.peer.escapedForLog }
             if !subject.listener.isEmpty { line += " listener=" + subject.listener.escapedForLog }
         }
@@ -86,7 +93,7 @@ public struct EventRecord: Equatable, Sendable {
         var context: [(name: String, text: String)] = [("tenant", tenant)]
         if let subject {
             context += [
-                ("client", subject.clientID), ("user", subject.user), ("peer", subject.peer),
+                ("client", subject.clientID), ("user", shownUser), ("peer", subject.peer),
                 ("listener", subject.listener),
             ]
         }
@@ -105,12 +112,12 @@ public struct EventRecord: Equatable, Sendable {
         var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""
         text += ",\"tenant\":" + tenant.quotedForJSON
         if let subject {
-            text += ",\"client\":" + subject.clientID.quotedForJSON
-            text += ",\"user\":" + subject.user.quotedForJSON
+            text += ",\"client\":" + CredentialMask.apply(to: subject.clientID).quotedForJSON
+            text += ",\"user\":" + shownUser.quotedForJSON
             text += ",\"peer\":" + subject.peer.quotedForJSON
             text += ",\"listener\":" + subject.listener.quotedForJSON
         }
-        for field in fields { text += ",\"\(field.name)\":" + field.value.json }
+        for field in fields { text += ",\"\(field.name)\":" + field.value.withoutCredentials.json }
         return text + "}"
     }
 }

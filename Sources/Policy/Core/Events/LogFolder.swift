@@ -38,7 +38,7 @@ package struct LogFolder: Sendable {
         var category: Category
         var tenant: String
         /// The client ID and the cause, or nil for a summary of several clients.
-        var source: String?
+        var source: ExactName?
     }
 
     private struct Flood {
@@ -155,7 +155,7 @@ package struct LogFolder: Sendable {
         }
         return Key(
             category: Category(kind: record.event.kind, reason: record.drop?.reason),
-            tenant: record.tenant, source: client + "\0" + (record.cause?.text ?? ""))
+            tenant: record.tenant, source: ExactName(client + "\0" + (record.cause?.text ?? "")))
     }
 
     private static func line(_ record: EventRecord) -> Line {

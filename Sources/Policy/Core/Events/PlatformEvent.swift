@@ -148,7 +148,7 @@ package struct PlatformEvent: Equatable, Sendable {
         object.add("node", String(node.rawValue))
         object.add("tenant", tenant.text)
         object.add("clientID", subject.clientID)
-        object.add("user", subject.user)
+        object.add("user", CredentialMask.apply(to: subject.user))
         if !subject.peer.isEmpty { object.add("address", subject.peer) }
         if !subject.listener.isEmpty { object.add("listener", subject.listener) }
         object.add("connection", number: connection)
@@ -165,7 +165,7 @@ package struct PlatformEvent: Equatable, Sendable {
             object.add("sessionPresent", flag: values.sessionPresent)
         case .disconnected(let reason, let detail):
             object.add("reason", reason)
-            object.add("detail", detail)
+            object.add("detail", detail.map(CredentialMask.apply(to:)))
         case .subscribed(let filters), .unsubscribed(let filters):
             object.add("filters", objects: filters.map(\.json))
         case .sessionExpired: break

@@ -40,7 +40,9 @@ package final class LoginGrant: Equatable, Sendable {
         }
         let hasDefault = lines.contains { $0.trimmed.hasPrefix("default") }
         let text = (lines + (hasDefault ? [] : ["default deny"])).joined(separator: "\n")
-        return try AccessFileDecoder.decode(Array(text.utf8), path: origin)
+        var table = try AccessFileDecoder.decode(Array(text.utf8), path: origin)
+        table.isOfOneTenant = true
+        return table
     }
 
     /// Returns the principal of a client with this grant. `user` is never split at a slash.

@@ -144,10 +144,16 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the ban file, or empty if there is none.
         package var banFile = ""
         package var certificateUser = CertificateUserField.commonName
-        package var hashThreads = 2
+        /// 0 stands for `auto`.
+        package var hashThreads = 0
         package var hashQueue = 1_024
         package var jwt = JWTConfiguration()
         package var http = CallbackConfiguration()
+
+        /// `auto` is at least two threads, so that one slow hash does not delay every login.
+        package func hashThreadCount(processors: Int) -> Int {
+            hashThreads == 0 ? min(max(processors, 2), 64) : hashThreads
+        }
     }
 
     /// Authorization options.
@@ -162,6 +168,10 @@ package struct Configuration: Equatable, Sendable {
     package struct Tenancy: Equatable, Sendable {
         package var fromUsername = true
         package var fromCertificate = TenantRule.CertificateField.none
+        package var map = TenantMap()
+        /// The name of a tenant, or empty if there is no fallback.
+        package var fallback = ""
+        package var isRequired = false
         package var unknown = UnknownTenants.accept
         package var defaults = TenantOverrides()
         package var tenants: [TenantName: TenantOverrides] = [:]
@@ -170,6 +180,10 @@ package struct Configuration: Equatable, Sendable {
             var rule = TenantRule()
             rule.fromUsername = fromUsername
             rule.fromCertificate = fromCertificate
+            rule.map = map
+            rule.fallback = TenantName(fallback)
+            rule.isRequired = isRequired
+            rule.checksPrefix = isRequired || unknown == .refuse
             return rule
         }
     }

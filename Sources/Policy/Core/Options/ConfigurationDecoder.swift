@@ -66,9 +66,9 @@ package struct ConfigurationDecoder {
         case .list(let items, let mark):
             return [OptionAssignment(path: path, value: .list(items), mark: mark)]
         case .map(let entries, _):
-            var seen: Set<String> = []
+            var seen: Set<ExactName> = []
             return entries.flatMap { entry -> [OptionAssignment] in
-                if !seen.insert(entry.name).inserted {
+                if !seen.insert(ExactName(entry.name)).inserted {
                     fail(
                         entry.mark,
                         "'\((path + [entry.name]).joined(separator: "."))' appears twice"
@@ -96,6 +96,7 @@ package struct ConfigurationDecoder {
         case ("tenants", 2): declareTenant(assignment)
         case ("tenants", 3...): assignTenant(assignment)
         case ("tenantDefaults", 2): assignTenantDefault(assignment)
+        case ("tenancy", 3...) where assignment.path[1] == "map": assignMapEntry(assignment)
         case ("fsync", 1): assignFsync(assignment)
         default: assignRow(assignment)
         }
@@ -186,6 +187,16 @@ extension ConfigurationDecoder {
         if set(assignment, in: &overrides, path: "tenants.\(name)") {
             outcome.configuration.tenancy.tenants[name] = overrides
         }
+    }
+
+    /// `--set` splits a value such as `Acme Inc.` at its dots.
+    private mutating func assignMapEntry(_ assignment: OptionAssignment) {
+        let value = assignment.path[2...].joined(separator: ".")
+        let tenant = if case .scalar(let text) = assignment.value { text } else { "" }
+        if let problem = outcome.configuration.tenancy.map.set(value, to: tenant) {
+            return fail(assignment.mark, "tenancy.map: \(problem)")
+        }
+        outcome.origins["tenancy.map"] = assignment.mark
     }
 
     private mutating func assignTenantDefault(_ assignment: OptionAssignment) {
@@ -337,6 +348,7 @@ extension ConfigurationDecoder {
             fail(origin(option), problem)
         }
         checkTenants(configuration.tenancy)
+        outcome.warnings += TenancyWarnings.all(configuration, outcome.origins)
         checkKeys(configuration)
         for (option, problem) in ClusterRules.problems(configuration) {
             fail(origin(option), problem)
@@ -356,6 +368,7 @@ extension ConfigurationDecoder {
     private mutating func check(_ listener: ListenerConfiguration) {
         let path = "listeners.\(listener.name)"
         let mark = origin(path)
+        warnIfCleared("\(path).tenant", listener.tenant, "the listener selects no tenant")
         if listener.usesTLS {
             if listener.certificates.isEmpty {
                 fail(mark, "\(path).certificates: is required for TLS")

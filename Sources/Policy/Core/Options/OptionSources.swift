@@ -73,9 +73,14 @@ package enum OptionSources {
         case ("tenantdefaults", 2):
             return setting(steps[1]).map { ["tenantDefaults", $0] }
         case ("tenants", 3):
-            return setting(steps[2]).map { ["tenants", steps[1].lowercased(), $0] }
+            return setting(steps[2]).map { ["tenants", tenant(steps[1]), $0] }
         default: return nil
         }
+    }
+
+    /// Tenant names distinguish case, but variables are usually written in capitals.
+    private static func tenant(_ name: String) -> String {
+        name == name.uppercased() ? name.lowercased() : name
     }
 
     private static func setting(_ name: String) -> String? {

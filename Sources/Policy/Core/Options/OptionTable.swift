@@ -146,8 +146,10 @@ package enum OptionTable {
             "authentication.banFile", \.authentication.banFile, "a path", .reload,
             "File of banned client IDs, users, addresses and networks."),
         .integer(
-            "authentication.hashThreads", \.authentication.hashThreads, 1...64, .restart,
-            "Number of threads that verify password hashes."),
+            "authentication.hashThreads", \.authentication.hashThreads, 0...64, zero: "auto",
+            .restart,
+            "Number of threads that verify password hashes. `auto` is one per CPU that the "
+                + "process may use, and at least 2."),
         .integer(
             "authentication.hashQueue", \.authentication.hashQueue, 1...1_000_000, .restart,
             "Maximum number of passwords waiting for verification. Beyond it, clients of the "
@@ -172,7 +174,22 @@ package enum OptionTable {
                 + "`tenancy.unknown: refuse` is set."),
         .choice(
             "tenancy.fromCertificate", \.tenancy.fromCertificate, .reload,
-            "The field of the client certificate that names the tenant."),
+            "The field of the client certificate that names the tenant. A login is refused if "
+                + "the field is missing or unusable; see Docs/SECURITY.md."),
+        OptionRow(
+            name: "tenancy.map", valid: "a mapping of values to tenants, or a list of VALUE=TENANT",
+            change: .reload,
+            reason: "The tenant for each value of the certificate field, a token's claim or a "
+                + "callback's answer. If it has entries, all other values are unusable.",
+            read: { .list($0.tenancy.map.items) },
+            write: { $0.tenancy.map.replace(items: $1.items) }),
+        .text(
+            "tenancy.fallback", \.tenancy.fallback, "a tenant name", .reload,
+            "The tenant of all logins whose own is missing or unusable. They share its topics."
+        ) { TenantName($0) != nil },
+        .flag(
+            "tenancy.required", \.tenancy.isRequired, .reload,
+            "Refuse a login if nothing names its tenant, instead of using `default`."),
         .choice(
             "tenancy.unknown", \.tenancy.unknown, .reload,
             "Whether clients of tenants that are not configured may connect."),

@@ -4,7 +4,7 @@ import Base
 ///
 /// ```
 ///   name:   1 | client ID      2 | user      3 | prefix length u8 (of 128) | address, 16 bytes
-///   value:  until u64 (milliseconds since 1970) | reason
+///   value:  until u64 (milliseconds since 1970) | 1 (only if locked) | reason
 /// ```
 package struct StoredBan: StoredRecord {
     /// What a ban applies to. A single address is a network with the longest prefix.
@@ -16,6 +16,8 @@ package struct StoredBan: StoredRecord {
     }
 
     package static let kind = StoredKind.ban
+    /// A control character, with which no reason begins.
+    private static let lockMark: UInt8 = 1
 
     /// Nil if the ban applies to the clients of every tenant.
     package var tenant: TenantName?
@@ -23,6 +25,8 @@ package struct StoredBan: StoredRecord {
     /// `distantFuture` if the ban never expires.
     package var until: WallTime
     package var reason: String
+    /// Whether the tenant's own keys cannot change the ban. Needs cluster version 3.
+    package var isLocked = false
 
     package init(
         tenant: TenantName?, target: Target, until: WallTime = .distantFuture, reason: String = ""
@@ -54,13 +58,17 @@ package struct StoredBan: StoredRecord {
         text.unicodeScalars.contains { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) }
     }
 
-    package var value: [UInt8] { until.milliseconds.bigEndianBytes + Array(reason.utf8) }
+    package var value: [UInt8] {
+        until.milliseconds.bigEndianBytes + (isLocked ? [Self.lockMark] : []) + Array(reason.utf8)
+    }
 
     package init?(key: StoredKey, value: [UInt8]) {
         guard let target = Target(bytes: key.name), value.count >= 8 else { return nil }
+        let isLocked = value.dropFirst(8).first == Self.lockMark
         self.init(
             tenant: key.tenant, target: target, until: Self.until(of: value[...]),
-            reason: String(decoding: value.dropFirst(8), as: UTF8.self))
+            reason: String(decoding: value.dropFirst(isLocked ? 9 : 8), as: UTF8.self))
+        self.isLocked = isLocked
     }
 
     /// Reads the expiry time from an encoded value.
@@ -73,6 +81,10 @@ extension StoredBan.Target {
     private static let clientTag: UInt8 = 1
     private static let userTag: UInt8 = 2
     static let networkTag: UInt8 = 3
+
+    package static func == (left: Self, right: Self) -> Bool { left.bytes == right.bytes }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(bytes) }
 
     var bytes: [UInt8] {
         switch self {

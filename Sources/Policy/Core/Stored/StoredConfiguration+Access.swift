@@ -13,7 +13,7 @@ extension StoredConfiguration {
     /// Whether an authenticated client is banned.
     package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
         guard self[.ban].count > 0 else { return false }
-        let names = [client.user] + client.qualifiedNames
+        let names = [client.user] + client.qualifiedNames.map(\.text)
         return [nil, client.tenant].contains { tenant in
             bans(.client(client.clientID), in: tenant, now)
                 || names.contains { bans(.user($0), in: tenant, now) }

@@ -32,40 +32,11 @@ struct BanningAuthenticator: Authenticator {
         if let source = bansRequest(request) {
             return .refused(source.refusal("banned by client ID or address"))
         }
-        let check = BanCheck(
-            clientID: request.clientID, address: request.address, bans: bansClient)
-        return inner.authenticate(request) { completion(check.applyBans($0)) }.map(check.applyBans)
-    }
-}
-
-/// Applies the ban check to one client's authentication results, including those from later steps
-/// of an exchange.
-private struct BanCheck: Sendable {
-    let clientID: String
-    let address: IPAddress?
-    let bans: @Sendable (ClientIdentity) -> BanSource?
-
-    @Sendable
-    func applyBans(_ result: AuthenticationResult) -> AuthenticationResult {
-        switch result {
-        case .accepted(let principal, _):
-            let identity = ClientIdentity(
-                principal, clientID: clientID, address: address)
-            return bans(identity).map { .refused($0.refusal("banned by name")) } ?? result
-        case .challenge(let data, let exchange):
-            return .challenge(data: data, Exchange(inner: exchange, check: self))
-        case .refused, .notMine: return result
+        let (clientID, address) = (request.clientID, request.address)
+        let check = LoginCheck { [bansClient] in
+            bansClient(ClientIdentity($0, clientID: clientID, address: address))?
+                .refusal("banned by name")
         }
-    }
-
-    private struct Exchange: AuthenticationExchange {
-        let inner: any AuthenticationExchange
-        let check: BanCheck
-
-        func receive(
-            _ data: [UInt8], _ completion: @escaping AuthenticationCompletion
-        ) -> AuthenticationResult? {
-            inner.receive(data) { completion(check.applyBans($0)) }.map(check.applyBans)
-        }
+        return inner.authenticate(request) { completion(check.apply($0)) }.map(check.apply)
     }
 }

@@ -17,9 +17,16 @@ package struct CertificateAuthenticator: Authenticator {
             case .commonName: certificate.commonName
             case .alternativeName: certificate.alternativeNames.first
             }
-        guard let user, !user.isEmpty else {
-            return .refused(.notAuthorized("the client certificate has no \(field.rawValue)"))
-        }
-        return .accepted(rule.principal(user, request, method: .certificate))
+        guard let user, !user.isEmpty else { return Self.refused("has no \(field.rawValue)") }
+        let principal = rule.principal(user, request, method: .certificate)
+        guard !principal.user.isEmpty, !user.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F })
+        else { return Self.refused("has no usable user in its \(field.rawValue) \(user.excerpt)") }
+        return .accepted(principal)
+    }
+
+    private static func refused(_ problem: String) -> AuthenticationResult {
+        .refused(
+            .notAuthorized("the client certificate " + problem)
+                .naming(option: "authentication.certificateUser"))
     }
 }
