@@ -147,8 +147,8 @@ class FailClosedTests(harness.ClusterTest):
         rows = {"user": BAD_USERS, "tenant": BAD_TENANTS, "rules": BAD_RULES}
         rows = {name: [MISSING, None, *values] for name, values in rows.items()}
         for prefix, wrap in (("", dict), ("app.", lambda claims: {"sub": "x", "app": claims})):
-            self.configure(
-                ["jwt", "anonymous"], jwt={"secretFile": self.secret} | {f"{name}Claim": prefix + name for name in good})
+            names = {f"{name}Claim": prefix + name for name in good}
+            self.configure(["jwt", "anonymous"], jwt={"secretFile": self.secret} | names)
             self.expect_table(good, rows, lambda claims, wrap=wrap: {"user": "jwt", "password": token(wrap(claims))})
 
     def test_unusable_callback_answers(self):
@@ -191,7 +191,8 @@ class RevocationTests(harness.ClusterTest):
         short, rules = {"client": "pump", "durationSeconds": 1}, {"text": "default allow\n"}
         for caller, status, method, path, body in (
                 (key, 403, "DELETE", "/bans?client=pump", None), (key, 403, "DELETE", "/bans?user=eve", None),
-                (key, 403, "POST", "/bans", short), (key, 403, "POST", "/import/bans", {"bans": [{"user": "a"}, short]}),
+                (key, 403, "POST", "/bans", short),
+                (key, 403, "POST", "/import/bans", {"bans": [{"user": "a"}, short]}),
                 (key, 404, "DELETE", "/bans?user=a", None),
                 (key, 403, "PUT", "/rules", rules | {"locked": False}), (key, 403, "DELETE", "/rules", None),
                 (key, 403, "PUT", "/tenants/acme", {}), (key, 403, "DELETE", "/tenants/acme?purge=true", None),
@@ -208,7 +209,7 @@ class RevocationTests(harness.ClusterTest):
         jwt, opaque, key = token({"sub": "a"}), "Ab3" * 20, "apus_" + "5e" * 32
         trace = self.node.api("POST", "/traces", {"address": "127.0.0.1"}).json["id"]
         watcher = self.connect(self.node)
-        watcher.subscribe("$events/connected/+")
+        watcher.subscribe("$SYS/events/connected/+")
         self.assertEqual(self.node.login("pump", user=jwt), 0)
         while b'"pump"' not in (event := watcher.receive().payload):
             pass

@@ -37,7 +37,7 @@ extension ClientIdentity {
     }
 
     /// `loginName`, unless that reads like the login of another user, whose rules it must not get.
-    var unambiguousLoginName: String {
+    package var unambiguousLoginName: String {
         guard login?.prefixNamesTenant == true, TenantName.split(loginName) != nil else {
             return loginName
         }
