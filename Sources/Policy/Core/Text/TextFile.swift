@@ -60,7 +60,7 @@ package enum TextFile {
 
     /// Throws for UTF-16, UTF-32 and binary data.
     static func checkEncoding(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
-        if let encoding = wideEncoding(of: bytes) {
+        if let encoding = WideEncoding(of: bytes)?.name {
             throw PolicyFileError(path: path, problem: "is \(encoding)", remedy: "save it as UTF-8")
         }
         guard bytes.contains(0) else { return }
@@ -68,22 +68,6 @@ package enum TextFile {
             path: path, line: rawLines(bytes).firstIndex { $0.content.contains(0) }.map { $0 + 1 },
             problem: "contains a NUL byte, as UTF-16 text and binary files do",
             remedy: "save the file as UTF-8")
-    }
-
-    /// Detects UTF-16 and UTF-32. Without a byte order mark, the zero bytes of the first two
-    /// characters identify the encoding.
-    private static func wideEncoding(of bytes: [UInt8]) -> String? {
-        if bytes.starts(with: [0xFF, 0xFE, 0, 0]) || bytes.starts(with: [0, 0, 0xFE, 0xFF]) {
-            return "UTF-32"
-        }
-        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
-            return "UTF-16"
-        }
-        switch bytes.prefix(4).map({ $0 == 0 }) {
-        case [false, true, false, true], [true, false, true, false]: return "UTF-16"
-        case [false, true, true, true], [true, true, true, false]: return "UTF-32"
-        default: return nil
-        }
     }
 
     private static func checkUTF8(
