@@ -68,7 +68,7 @@ def ci_steps() -> list[Step]:
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
     return [
-        setup("mosquitto", "examples", "cluster", "bench"),
+        setup("mosquitto", "haproxy", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),

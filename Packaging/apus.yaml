@@ -34,10 +34,11 @@ listeners:
 #authorisation:
 #  file: /etc/apus/rules
 
-# Require keys for the HTTP API, which otherwise trusts every user of this machine.
+# Keys for the HTTP API, which would otherwise trust every user and proxy on this machine.
+# The first key is in /etc/apus/admin.key, where `sudo apus ctl` finds it.
 # Add a key with: sudo apus apikey /etc/apus/api-keys NAME
-#admin:
-#  apiKeyFile: /etc/apus/api-keys
+admin:
+  apiKeyFile: /etc/apus/api-keys
 
 # Form a cluster. The initial members need the same list, the same key file and an empty data
 # directory. /usr/share/doc/apus/Docs/DEPLOYMENT.md has the steps.

@@ -24,11 +24,13 @@ root=$work/debian/apus
 share=$root/usr/share
 mkdir -p "$root/DEBIAN"
 cp -R "$stage" "$root/usr"
-install -D -m 644 -t "$root/etc/apus" "$packaging/apus.yaml"
-install -D -m 644 -t "$root/lib/systemd/system" "$packaging/apus.service"
+# postinst copies the configuration once. As a conffile, an upgrade would replace an unedited one,
+# and so change who may use the API.
+install -d "$root/etc/apus"
+install -D -m 644 -t "$share/apus" "$packaging/apus.yaml"
+install -D -m 644 -t "$root/usr/lib/systemd/system" "$packaging/apus.service"
 install -m 644 "$packaging/debian/copyright" "$share/doc/apus"
 install -m 755 "$packaging"/debian/{postinst,prerm,postrm} "$root/DEBIAN"
-echo /etc/apus/apus.yaml >"$root/DEBIAN/conffiles"
 mv "$share/zsh/site-functions" "$share/zsh/vendor-completions"
 rm "$share/doc/apus/LICENSE"
 cat >"$share/doc/apus/changelog" <<END
@@ -69,7 +71,7 @@ Description: clustered, multi-tenant MQTT broker
  This package contains the broker, its systemd service and the load generator
  apus-perf.
 END
-(cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+(cd "$root" && find usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 
 mkdir -p "$output"
 package=$output/apus_${version}_$architecture.deb

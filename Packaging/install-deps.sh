@@ -5,6 +5,7 @@
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
+#   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
 #   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
@@ -41,6 +42,7 @@ else
     need_header openssl/ssl.h libssl-dev
     [ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
     need_header argon2.h libargon2-dev
+    need_header crypt.h libcrypt-dev
     need_header jemalloc/jemalloc.h libjemalloc-dev
     need_header curl/curl.h libcurl4-openssl-dev
     need_header yaml.h libyaml-dev
@@ -51,6 +53,10 @@ fi
 
 if [ "${1:-}" = "--mosquitto" ]; then
     PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
+fi
+
+if [ "${1:-}" = "--haproxy" ] || [ "${1:-}" = "--packaging" ]; then
+    PATH="$PATH:/usr/sbin" need_command haproxy haproxy
 fi
 
 if [ "${1:-}" = "--monitoring" ]; then

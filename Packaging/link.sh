@@ -39,7 +39,7 @@ link() { # product, further arguments
         -Xlinker --defsym -Xlinker "main=${module}_main" -Xlinker --gc-sections \
         -Xlinker --build-id=sha1 -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now \
         -Xlinker --disable-new-dtags -Xlinker "-rpath=\$ORIGIN/../lib/apus" \
-        "${smaller[@]}" "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2
+        "${smaller[@]}" "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2 -lcrypt
 }
 
 # `apus` uses only FoundationEssentials, so this link fails if any of its code needs ICU.

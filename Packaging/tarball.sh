@@ -8,7 +8,7 @@ stage=${1:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
 output=${2:?usage: tarball.sh STAGE_DIRECTORY OUTPUT_DIRECTORY}
 
 # These come from the user's system, so that they get its security updates.
-system_libraries='^(lib(c|m|dl|rt|util|pthread|gcc_s|stdc\+\+|z|ssl|crypto|curl)\.so|ld-)'
+system_libraries='^(lib(c|m|dl|rt|util|pthread|gcc_s|stdc\+\+|z|ssl|crypt|crypto|curl)\.so|ld-)'
 
 version=$("$stage/bin/apus" --version)
 name=apus-${version%% *}-linux-$(uname -m)
@@ -54,8 +54,8 @@ Install it in /usr/local:     sudo ./install.sh      (PREFIX=DIR chooses another
 Remove it again:              sudo ./install.sh --uninstall
 
 The system must provide glibc $(newest GLIBC) or newer, libstdc++ with GLIBCXX_$(newest GLIBCXX),
-OpenSSL 3, zlib, and libcurl 7.87 or newer, built with OpenSSL. On Debian and Ubuntu:
-    apt install libcurl4 libssl3 libstdc++6 zlib1g
+OpenSSL 3, libxcrypt, zlib, and libcurl 7.87 or newer, built with OpenSSL. On Debian and Ubuntu:
+    apt install libcrypt1 libcurl4 libssl3 libstdc++6 zlib1g
 The other libraries are in lib/apus, which must stay beside bin.
 
 The manual starts at share/doc/apus/README.md.

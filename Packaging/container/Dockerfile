@@ -16,8 +16,8 @@ RUN make stage
 FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
-        ca-certificates libargon2-1 libcurl4 libjemalloc2 librocksdb7.8 libssl3 liburing2 \
-        libyaml-0-2 \
+        ca-certificates libargon2-1 libcrypt1 libcurl4 libjemalloc2 librocksdb7.8 libssl3 \
+        liburing2 libyaml-0-2 \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 apus \
     && useradd --uid 10001 --gid apus --home-dir /var/lib/apus --shell /usr/sbin/nologin apus \
@@ -25,6 +25,7 @@ RUN apt-get update \
 COPY --from=build /src/.build/stage/bin /usr/local/bin
 COPY --from=build /src/.build/stage/share/doc /usr/local/share/doc
 COPY Packaging/container/apus.yaml /etc/apus/apus.yaml
+COPY Packaging/container/entrypoint.sh /usr/local/bin/apus-entrypoint
 
 # The data is in a subdirectory, which the node creates and owns, whoever owns the volume.
 ENV APUS_DATA_DIRECTORY=/var/lib/apus/data
@@ -34,5 +35,5 @@ WORKDIR /var/lib/apus
 VOLUME /var/lib/apus
 EXPOSE 1883 8083
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["apus", "health"]
-ENTRYPOINT ["apus"]
+ENTRYPOINT ["sh", "/usr/local/bin/apus-entrypoint"]
 CMD ["serve", "--config", "/etc/apus/apus.yaml"]

@@ -4,7 +4,7 @@
 listeners:
   tcp: ":1883"
   ws: ":8083"
-  # For the health check and `apus ctl` inside the container. ":8091" needs admin.apiKeyFile.
+  # For the health check and `apus ctl` inside the container. ":8091" opens it to others.
   http: 127.0.0.1:8091
 # Containers usually share their CPUs.
 pinLoops: false

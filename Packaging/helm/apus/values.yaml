@@ -14,14 +14,14 @@ imagePullSecrets: []
 
 # Any option of Docs/CONFIGURATION.md. A change restarts the pods one at a time.
 # The chart sets dataDirectory, cluster.nodes, cluster.join, the key files and the listeners
-# tcp, ws, http, links and gossip. Add options to a listener as a map, for example
+# tcp, ws, http, kubelet, links and gossip. Add options to a listener as a map, for example
 #   listeners: {tcp: {proxyProtocol: true, trustedNetworks: [10.0.0.0/8]}}
 config:
   # `auto` would start one loop for each CPU of the machine, unless the pod has a CPU limit.
   loops: 2
   pinLoops: false
 
-# Names of existing Secrets. A node reads them at its start and on SIGHUP.
+# Names of existing Secrets. A node reads them at its start and on SIGHUP, and `tls` when it changes.
 secrets:
   # Entry `cluster.key`, at least 32 random bytes. If empty, the chart generates a key once and
   # keeps it. Set it if you deploy with `helm template` or Argo CD, which would generate a new key
@@ -76,9 +76,19 @@ preStopSeconds: 5
 terminationGracePeriodSeconds: 60
 # How long a restarted pod must be ready before a rolling update continues.
 minReadySeconds: 15
+# With RollingUpdate, `helm upgrade` refuses to stop a pod while another is not ready. With OnDelete,
+# a pod is updated only when you evict or delete it. Use that with `helm template` or Argo CD, which
+# cannot see the pods.
+updateStrategy: RollingUpdate
 
+# The port of the HTTP listener for the kubelet's probes.
+probePort: 18091
+
+# Replaces the name that is derived from the release's. Never change it after the installation.
+fullnameOverride: ""
 clusterDomain: cluster.local
 
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null, so that it can assign them.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001

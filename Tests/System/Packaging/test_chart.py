@@ -2,10 +2,12 @@
 
 import base64
 import json
+import os
 import shutil
 import signal
 import unittest
 
+import kubernetes_api
 import yaml
 from image import built_image
 from sandbox import PACKAGING, STAGE, Network, new_directory, run, wait_until
@@ -14,9 +16,29 @@ CHART = PACKAGING / "helm/apus"
 ANONYMOUS = {"config": {"authentication": {"anonymous": "everywhere"}}}
 
 
-def template(values, **options):
-    return run("helm", "template", "trial", CHART, "--namespace", "iot", "--values", "-",
+def template(values, *arguments, release="trial", **options):
+    return run("helm", "template", release, CHART, "--namespace", "iot", "--values", "-", *arguments,
                input=json.dumps(values), **options)
+
+
+def by_name(rendered, kind):
+    return {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(rendered.stdout)
+            if entry and entry["kind"] == kind}
+
+
+def upgrade(values, states, objects=()):
+    """Renders over a running release. `states` has a letter for each pod: ready, unready, terminating or missing."""
+    objects = [*objects, {"kind": "StatefulSet", "metadata": {"name": "trial-apus"}, "spec": {"replicas": len(states)}}]
+    for ordinal, state in enumerate(states):
+        deletion = {"deletionTimestamp": "2026-01-01T00:00:00Z"} if state == "t" else {}
+        conditions = [{"type": "Ready", "status": str(state != "u")}, {"type": "PodScheduled", "status": "True"}]
+        if state != "m":
+            objects.append({"kind": "Pod", "metadata": {"name": f"trial-apus-{ordinal}"} | deletion,
+                            "status": {"conditions": conditions}})
+    with kubernetes_api.serving(objects, "iot") as kubeconfig:
+        environment = {"PATH": os.environ["PATH"], "HOME": str(new_directory()), "KUBECONFIG": kubeconfig}
+        return template(values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation",
+                        env=environment, check=False)
 
 
 class Release:
@@ -101,8 +123,10 @@ class Release:
             del self.addresses[ordinal]
 
     def wait_healthy(self, output="tolerates 1 failure"):
+        ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
+        port = ports[self.container["readinessProbe"]["httpGet"]["port"]]
         for ordinal, pod in self.pods.items():
-            pod.wait_for("apus", "health", "--url", f"{self.addresses[ordinal]}:8091")
+            pod.wait_for("apus", "health", "--url", f"{self.addresses[ordinal]}:{port}")
             pod.wait_for("apus", "ctl", "cluster", "status", output=output)
 
     def members(self):
@@ -125,9 +149,46 @@ class ChartTest(unittest.TestCase):
             ({"secrets": {"password": "users"}}, "password"),
             ({"service": {"plaintext": False}}, "secrets.tls"),
             ({"config": {"cluster": {"join": ["a:1"]}}}, "the chart sets"),
+            ({"config": {"listeners": {"kubelet": "off"}}}, "the chart uses"),
         ]:
             with self.subTest(values):
                 self.assertIn(error, template(values, check=False).stderr)
+
+    def test_upgrade_is_refused_if_it_would_stop_a_second_pod(self):
+        for states, pod in [("urr", 0), ("rmr", 1), ("trr", 0), ("rrrur", 3)]:
+            with self.subTest(states):
+                self.assertIn(f"not ready: trial-apus-{pod};", upgrade({"replicaCount": len(states)}, states).stderr)
+        for states, values in [
+            ("rrr", {}), ("rru", {}), ("uuu", {}), ("", {}), ("rrr", {"replicaCount": 5}), ("rrruu", {}),
+            ("urr", {"replicaCount": 0}), ("urr", {"updateStrategy": "OnDelete"}),
+        ]:
+            with self.subTest(states, **values):
+                done = upgrade(values, states)
+                self.assertEqual(done.returncode, 0, done.stderr)
+                self.assertEqual(by_name(done, "StatefulSet")["trial-apus"]["spec"]["updateStrategy"]["type"],
+                                 values.get("updateStrategy", "RollingUpdate"))
+
+    def test_upgrade_keeps_the_generated_keys(self):
+        secrets = by_name(template({}), "Secret")
+        self.assertEqual(by_name(upgrade({}, "rrr", secrets.values()), "Secret"), secrets)
+
+    def test_probes_use_a_port_outside_the_services_and_the_api_outlasts_readiness(self):
+        rendered = template({"probePort": None, "updateStrategy": None})
+        services = by_name(rendered, "Service")
+        offered = {port["targetPort"] for service in services.values() for port in service["spec"]["ports"]}
+        (container,) = by_name(rendered, "StatefulSet")["trial-apus"]["spec"]["template"]["spec"]["containers"]
+        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+            self.assertNotIn(container[probe]["httpGet"]["port"], offered)
+        self.assertTrue(services["trial-apus-api"]["spec"]["publishNotReadyAddresses"])
+
+    def test_release_name_that_is_no_service_name_needs_an_override(self):
+        for release in ("1mq", "mq.east"):
+            self.assertIn("set fullnameOverride", template({}, release=release, check=False).stderr)
+        self.assertIn("mq-api", by_name(template({"fullnameOverride": "mq"}, release="1mq"), "Service"))
+
+    def test_openshift_can_assign_the_user(self):
+        rendered = template({"podSecurityContext": dict.fromkeys(["runAsUser", "runAsGroup", "fsGroup"])})
+        self.assertNotRegex(rendered.stdout, "runAsUser|runAsGroup|fsGroup:")
 
     def test_cluster_survives_new_addresses_scaling_and_a_lost_volume(self):
         release = Release(self, ANONYMOUS)

@@ -32,6 +32,36 @@ class ImageTest(unittest.TestCase):
         self.assertNotEqual(outside.returncode, 0)
         self.assertEqual(node.stop(), 0, node.log)
 
+    def test_new_volume_gets_an_api_key_and_keeps_it(self):
+        network, volume, keys = Network(), self.image.new_volume(), set()
+        for listener in (":8091", "127.0.0.1:8091"):
+            node = self.start(
+                network, network.add_host()[0], {"/var/lib/apus": volume}, {"APUS_LISTENERS__HTTP": listener})
+            node.wait_for("apus", "ctl", "whoami", "--json", output='"file"')
+            self.assertEqual(node.execute("apus", "ctl", "whoami", "--url", "127.0.0.1:8091", check=False).returncode, 4)
+            keys.add(key := (volume / "admin.key").read_text().strip())
+            self.assertIn("/var/lib/apus/admin.key", node.log)
+            self.assertNotIn(key, node.log)
+            node.stop()
+        self.assertEqual(len(keys), 1)
+        self.assertEqual((volume / "admin.key").stat().st_mode & 0o777, 0o600)
+
+    def test_volume_with_data_and_no_key_stays_without_one(self):
+        network, volume = Network(), self.image.new_volume()
+        for command in (["apus", *self.image.arguments], None):
+            node = self.start(network, network.add_host()[0], {"/var/lib/apus": volume}, command=command)
+            node.wait_for(*self.image.health_check)
+            self.assertIn('"local"', node.execute("apus", "ctl", "whoami", "--json").stdout)
+            node.stop()
+
+    def test_configured_key_file_is_not_replaced(self):
+        network, volume = Network(), self.image.new_volume()
+        (volume / "mine").touch()
+        (volume / "mine.yaml").write_text("admin: {apiKeyFile: mine}\n")
+        command = [*self.image.entry_point, "serve", "--config", "mine.yaml"]
+        self.start(network, network.add_host()[0], {"/var/lib/apus": volume}, command=command).wait_for("apus", "health")
+        self.assertFalse((volume / "admin.key").exists())
+
     def test_environment_configures_the_node_and_the_volume_keeps_sessions(self):
         network, mounts = Network(), {"/var/lib/apus": self.image.new_volume()}
         environment = {"APUS_AUTHENTICATION__ANONYMOUS": "everywhere"}

@@ -17,20 +17,48 @@ class PackageTest(unittest.TestCase):
     def test_lintian_reports_no_error(self):
         run("lintian", "--allow-root", "--fail-on", "error", self.package)
 
+    def test_package_has_no_file_below_lib(self):
+        self.assertNotIn(" ./lib/", run("dpkg-deb", "--contents", self.package).stdout)
+
+    def test_upgrade_keeps_an_unedited_configuration_without_keys(self):
+        self.root, self.network = Root(), Network()
+        configuration = "dataDirectory: /var/lib/apus\n"
+        # The layout of the package of 0.4.0.
+        for name, content in {
+            "DEBIAN/control": "Package: apus\nVersion: 0.1\nArchitecture: all\nMaintainer: a\nDescription: old\n",
+            "DEBIAN/conffiles": "/etc/apus/apus.yaml\n", "etc/apus/apus.yaml": configuration,
+            "lib/systemd/system/apus.service": "",
+        }.items():
+            path = self.root.path / "old" / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(content)
+        shutil.copy(self.package, self.root.path / "apus.deb")
+        self.root.shell("dpkg-deb --build /old; dpkg -i /old.deb")
+        upgraded = self.root.shell("apt-get update; apt-get install -y --no-install-recommends /apus.deb")
+        self.assertIn("sets no admin.apiKeyFile", upgraded.stdout)
+        self.assertEqual((self.root.path / "etc/apus/apus.yaml").read_text(), configuration)
+        self.start_service().execute("apus", "ctl", "whoami")
+
     def test_install_reinstall_remove_and_purge(self):
         self.root, self.network = Root(), Network()
         root, etc, data = self.root, self.root.path / "etc/apus", self.root.path / "var/lib/apus"
         shutil.copy(self.package, root.path / "apus.deb")
-        root.shell("apt-get update; apt-get install -y --no-install-recommends /apus.deb")
+        installed = root.shell("apt-get update; apt-get install -y --no-install-recommends /apus.deb")
+        key = (etc / "admin.key").read_text().strip()
+        self.assertIn("/etc/apus/admin.key", installed.stdout)
+        self.assertNotIn(key, installed.stdout + installed.stderr)
+        self.assertEqual(root.shell("stat -c '%U %a' /etc/apus/admin.key").stdout, "root 600\n")
         self.assertTrue((root.path / "etc/systemd/system/multi-user.target.wants/apus.service").is_symlink())
         root.shell("apt-get install -y --no-install-recommends mosquitto-clients systemd")
-        verified = root.shell("systemd-analyze verify --man=no /lib/systemd/system/apus.service")
+        verified = root.shell("systemd-analyze verify --man=no /usr/lib/systemd/system/apus.service")
         self.assertEqual(verified.stdout + verified.stderr, "")
 
         node = self.start_service()
         node.execute("mosquitto_pub", "-q", "1", "-t", "b", "-r", "-m", "hello")
         self.assertEqual(node.execute("mosquitto_sub", "-t", "b", "-C", "1", "-W", "30").stdout, "hello\n")
         self.assertEqual(node.execute("stat", "-c", "%U %a", "/var/lib/apus").stdout, "apus 700\n")
+        self.assertEqual(node.execute("apus", "ctl", "whoami", check=False).returncode, 4)
+        self.assertIn("4", self.unit("RestartPreventExitStatus")[0].split())
 
         # Enable passwords as the comments in the configuration say.
         root.shell("echo secret | apus passwd /etc/apus/passwords alice")
@@ -53,13 +81,14 @@ class PackageTest(unittest.TestCase):
         node = self.start_service()
         received = node.execute("mosquitto_sub", *login, "-i", "meter", "-c", "-t", "unused", "-C", "1", "-W", "30")
         self.assertEqual(received.stdout, "kept\n")
+        node.execute("env", f"APUSCTL_API_KEY={key}", "apus", "ctl", "whoami")
         node.stop()
 
         root.shell("dpkg --purge apus")
         self.assertEqual([path for path in (etc, data, root.path / "usr/bin/apus") if path.exists()], [])
 
     def unit(self, name):
-        return re.findall(rf"(?m)^{name}=(.*)", (self.root.path / "lib/systemd/system/apus.service").read_text())
+        return re.findall(rf"(?m)^{name}=(.*)", (self.root.path / "usr/lib/systemd/system/apus.service").read_text())
 
     def start_service(self):
         sockets = new_directory()

@@ -1,7 +1,7 @@
 {{/* The name of the StatefulSet, short enough for the suffixes of its pods and Services. */}}
 {{- define "apus.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-apus" .Release.Name) (contains "apus" .Release.Name) -}}
-{{- $name | trunc 52 | trimSuffix "-" -}}
+{{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
 {{- define "apus.selector" -}}
@@ -29,12 +29,22 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.secrets.apiKeys | default (printf "%s-api-keys" (include "apus.name" .)) }}
 {{- end }}
 
+{{/* `helm upgrade --reuse-values` leaves out the defaults of values that the old chart lacked. */}}
+{{- define "apus.probePort" -}}
+{{ .Values.probePort | default 18091 | int }}
+{{- end }}
+
+{{- define "apus.updateStrategy" -}}
+{{ .Values.updateStrategy | default "RollingUpdate" }}
+{{- end }}
+
 {{/* apus.yaml: the chart's options, merged with .Values.config. */}}
 {{- define "apus.config" -}}
 {{- $listeners := dict
       "tcp" (dict "address" ":1883")
       "ws" (dict "address" ":8083")
       "http" (dict "address" ":8091")
+      "kubelet" (dict "kind" "http" "address" (printf ":%s" (include "apus.probePort" .)))
       "links" (dict "address" ":7947")
       "gossip" (dict "address" ":7946") }}
 {{- $config := dict "listeners" $listeners "cluster" (dict "keyFile" "/etc/apus/cluster.key") "admin" (dict "apiKeyFile" "/etc/apus/api-keys") }}
@@ -65,13 +75,42 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if or $cluster.nodes $cluster.join .Values.config.dataDirectory }}
 {{- fail "the chart sets cluster.nodes, cluster.join and dataDirectory; remove them from config" }}
 {{- end }}
-{{- if hasKey (.Values.config.listeners | default dict) "http" }}
-{{- fail "the probes use listeners.http; for TLS or a proxy, add another listener with kind: http" }}
+{{- if pick (.Values.config.listeners | default dict) "http" "kubelet" }}
+{{- fail "the chart uses listeners.http and listeners.kubelet; for TLS or a proxy, add another listener with kind: http" }}
 {{- end }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "apus.name" .) }}
 {{- $mode := dig "metadata" "annotations" "apus/mode" "" $running }}
 {{- if and $mode (ne $mode (include "apus.mode" .)) (ne (int .Values.replicaCount) 0) }}
 {{- fail "replicaCount cannot change between 1 and 3 or more; install a new release" }}
+{{- end }}
+{{- if not (or $running .Values.fullnameOverride (regexMatch "^[a-z][-a-z0-9]*$" (include "apus.name" .))) }}
+{{- fail (printf "the Service name '%s' must begin with a letter and have no dot; rename the release, or set fullnameOverride" (include "apus.name" .)) }}
+{{- end }}
+{{- if and $running (eq (include "apus.updateStrategy" .) "RollingUpdate") }}
+{{- include "apus.requireReadyPods" (dict "name" (include "apus.name" .) "namespace" .Release.Namespace "count" (min $running.spec.replicas .Values.replicaCount)) }}
+{{- end }}
+{{- end }}
+
+{{/*
+With podManagementPolicy Parallel, a rolling update deletes the last pod even while another is down,
+and ignores the disruption budget. The last pod itself may be down, as after an update with a wrong
+option. If no pod is ready, there is no quorum to lose.
+*/}}
+{{- define "apus.requireReadyPods" -}}
+{{- $unready := list }}
+{{- range $ordinal := until (int .count) }}
+{{- $name := printf "%s-%d" $.name $ordinal }}
+{{- $pod := lookup "v1" "Pod" $.namespace $name }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list $pod }}
+{{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True")) }}
+{{- end }}
+{{- if or (not $isReady) (dig "metadata" "deletionTimestamp" "" $pod) }}
+{{- $unready = append $unready $name }}
+{{- end }}
+{{- end }}
+{{- if and (without $unready (printf "%s-%d" .name (sub .count 1))) (lt (len $unready) (int .count)) }}
+{{- fail (printf "not ready: %s; a rolling update would stop another pod and could lose the quorum. Wait, or set updateStrategy=OnDelete and replace the pods yourself" (join ", " $unready)) }}
 {{- end }}
 {{- end }}
 

@@ -31,6 +31,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "apus.labels" . | nindent 4 }}
 spec:
+  # One range without a leader makes all pods unready, and the API is needed to repair that.
+  publishNotReadyAddresses: true
   selector: {{- include "apus.selector" . | nindent 4 }}
   ports:
     - {name: http, port: 8091, targetPort: http}

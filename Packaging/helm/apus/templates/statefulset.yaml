@@ -12,6 +12,12 @@ spec:
   serviceName: {{ include "apus.name" . }}-nodes
   # No pod becomes ready without a majority, so the pods must not wait for each other.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: {{ include "apus.updateStrategy" . }}
+    {{- if eq (include "apus.updateStrategy" .) "OnDelete" }}
+    # Removes the field that Kubernetes has added for the other type.
+    rollingUpdate: null
+    {{- end }}
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "apus.selector" . | nindent 6 }}
@@ -87,21 +93,23 @@ spec:
             - {name: mqtts, containerPort: 8883}
             - {name: websocket, containerPort: 8083}
             - {name: http, containerPort: 8091}
+            # In no Service, so that clients of the API cannot use up its connections.
+            - {name: probes, containerPort: {{ include "apus.probePort" . }}}
             - {name: links, containerPort: 7947}
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
           # /healthz responds while the node waits for its peers or reads its data.
           startupProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: probes}
             periodSeconds: 2
             failureThreshold: 60
           livenessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: probes}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: probes}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
