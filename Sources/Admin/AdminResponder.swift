@@ -45,15 +45,26 @@ struct AdminResponder: Sendable {
         let client = AdminClient(
             adminGateway: adminGateway, eventLoop: channel.eventLoop, deadline: deadline,
             healthTime: options.healthTime)
-        let origin = RequestOrigin(
-            try await ConnectionOrigin(of: channel), request.headers, options)
+        let connection = try await ConnectionOrigin(of: channel)
+        let origin = RequestOrigin(connection, request.headers, options)
         // Writing does not count as busy: a client without a key could refuse to read.
         connections.setBusy(true, channel)
-        let response = await route(request, from: origin, client)
+        var response = await route(request, from: origin, client)
         connections.setBusy(false, channel)
+        let isRefusal = response.headers[.connection] == "close"
+        let persists = !isRefusal && connection.persists(after: request.headers)
+        if !persists || connection.isHTTP10 {
+            response.headers[.connection] = persists ? "keep-alive" : "close"
+        }
         try await writer.write(
             response: response.head, body: request.method == .head ? ResponseBody() : response.body)
-        if response.headers[.connection] == "close" { closeAfterLinger(channel) }
+        if isRefusal {
+            closeAfterLinger(channel)
+        } else if !persists, request.headers[.connection] != "close" {
+            // Hummingbird closes only for that exact value. The response may be long, so the client
+            // gets the idle time to read it.
+            channel.close(mode: .output, promise: nil)
+        }
     }
 
     /// Closes the output side now and the whole connection a little later. With an immediate close,

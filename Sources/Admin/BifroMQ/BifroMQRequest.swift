@@ -42,6 +42,10 @@ struct BifroMQRequest: Sendable {
         guard values.count <= 1 else {
             throw BifroMQError(.badRequest, "header appears more than once: \(name)")
         }
+        // The HTTP decoder has replaced the bytes that are not UTF-8, so they cannot be recovered.
+        if values.first?.unicodeScalars.contains("\u{FFFD}") == true {
+            throw BifroMQError(.badRequest, "header is not UTF-8: \(name)")
+        }
         return values.first
     }
 

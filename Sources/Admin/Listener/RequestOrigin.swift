@@ -21,6 +21,13 @@ extension ConnectionOrigin {
             return origin
         }.get()
     }
+
+    /// Whether the connection stays open after the response to a request (RFC 9112, 9.3).
+    func persists(after headers: HTTPFields) -> Bool {
+        let options = (headers[.connection] ?? "").lowercased()
+            .split { $0 == "," || $0.isWhitespace }
+        return !options.contains("close") && (!isHTTP10 || options.contains("keep-alive"))
+    }
 }
 
 /// The client that sent a request, and whether a proxy forwarded it.
@@ -51,8 +58,9 @@ struct RequestOrigin: Sendable {
         return name.hasPrefix("x-forwarded-") || ["forwarded", "x-real-ip", "via"].contains(name)
     }
 
-    /// Detects nginx with a bare `proxy_pass`, which adds no forwarding header. It sends HTTP/1.0
-    /// with `Connection: close`, which is redundant in that version.
+    /// Detects a bare `proxy_pass` of nginx before 1.29.7, which adds no forwarding header. It sends
+    /// HTTP/1.0 with `Connection: close`, which is redundant in that version. Later versions cannot
+    /// be told from a local client.
     private static func hasDefaultsOfNginx(
         _ connection: ConnectionOrigin, _ headers: HTTPFields
     ) -> Bool {
