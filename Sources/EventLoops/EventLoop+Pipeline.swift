@@ -30,13 +30,21 @@ struct Arrival {
     var local: PeerAddress
     /// When the socket was accepted, plus the time that its TLS handshake waited to start.
     var takenAt: Instant
+    /// See `EventLoop.proxiedCommonName`.
+    var proxiedCommonName: String?
+}
+
+/// The parts of an `Arrival` that the handler may query during `accepted`.
+struct Acceptance {
+    var takenAt: Instant
+    var proxiedCommonName: String?
 }
 
 extension EventLoop {
     /// Starts the first stage of a newly accepted connection.
     func beginPipeline(_ index: Int32, peer: PeerAddress, local: PeerAddress) {
         let stage = table[index].pointee.stage
-        acceptTime = now
+        state.pointee.acceptance = Acceptance(takenAt: now)
         if stage != .proxy, !admitted(index, peer: peer) { return }
         if stage == .open { return announce(index, peer: peer, local: local) }
         let number = Int(table[index].pointee.listener)
@@ -141,7 +149,8 @@ extension EventLoop {
         timers.cancel(table[index].pointee.deadline)
         table[index].pointee.deadline = .none
         let arrival = arrivals.remove(slot)
-        acceptTime = arrival.takenAt
+        state.pointee.acceptance = Acceptance(
+            takenAt: arrival.takenAt, proxiedCommonName: arrival.proxiedCommonName)
         announce(index, peer: arrival.peer, local: arrival.local)
     }
 

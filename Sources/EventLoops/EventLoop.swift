@@ -44,6 +44,7 @@ package final class EventLoop {
         var handshakeTime: Duration?
         var proxy: ProxyOptions?
         var tls: TLSContextStore?
+        var untrustedPeers = UntrustedPeerGrace()
 
         /// The pipeline stage in which the listener's connections start.
         var firstStage: PipelineStage { proxy != nil ? .proxy : tls != nil ? .handshake : .open }

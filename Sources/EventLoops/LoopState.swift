@@ -5,8 +5,8 @@ struct LoopState: ~Copyable {
     var now: Instant
     var wallTime: WallTime
     var wallClock: SteadyClock
-    /// See `EventLoop.acceptTime`.
-    var acceptTime: Instant
+    /// The connection that is being announced to the handler.
+    var acceptance: Acceptance
     var counters = LoopCounters()
     var handler: (any LoopHandler)?
     var listeners: [EventLoop.Listener]
@@ -47,7 +47,7 @@ struct LoopState: ~Copyable {
     ) {
         now = System.now
         gathering = Gathering(now: now, pauseMax: pauseMax, isUnconditional: alwaysGathers)
-        acceptTime = now
+        acceptance = Acceptance(takenAt: now)
         wallTime = System.wallTime
         wallClock = SteadyClock(now: now, wallTime: wallTime)
         timers = TimerWheel(now: now)
@@ -83,10 +83,11 @@ extension EventLoop {
 
     /// During a call to `accepted`, the time at which that connection's socket was accepted. The
     /// connection's timeouts count from this instant, so they include the handshake.
-    package internal(set) var acceptTime: Instant {
-        get { state.pointee.acceptTime }
-        set { state.pointee.acceptTime = newValue }
-    }
+    package var acceptTime: Instant { state.pointee.acceptance.takenAt }
+
+    /// During a call to `accepted`, the common name of the client certificate that the proxy has
+    /// verified. Always nil unless `ProxyOptions.certificates` asks for it.
+    package var proxiedCommonName: String? { state.pointee.acceptance.proxiedCommonName }
 
     var arrivals: Slab<Arrival> {
         _read { yield state.pointee.arrivals }

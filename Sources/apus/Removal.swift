@@ -13,6 +13,6 @@ enum Removal {
             "this node is no longer a member of its cluster; its data remains in \(directory). To "
                 + "join again, start with an empty data directory")
         log.flush()
-        _exit(ServeExit.machine.rawValue)
+        _exit(ServeExit.removed.rawValue)
     }
 }

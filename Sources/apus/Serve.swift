@@ -16,6 +16,7 @@ import Policy
 /// | 1 | the configuration, or a file that it references, is invalid |
 /// | 2 | host error: address in use, poller, data directory or ready file |
 /// | 3 | the event loops did not stop in time, which is a bug in Apus |
+/// | 4 | the node is no longer a member of its cluster, so a restart does not help |
 ///
 /// A violated invariant terminates the process with a signal, after writing the reason to standard
 /// error.
@@ -23,6 +24,7 @@ enum ServeExit {
     static let configuration = ExitCode(1)
     static let machine = ExitCode(2)
     static let stuck = ExitCode(3)
+    static let removed = ExitCode(4)
 }
 
 /// Runs a node with its services until it is asked to stop.

@@ -4,7 +4,7 @@ import EventLoops
 import Glibc
 import Policy
 
-/// Handles signals and the systemd watchdog while a node is serving.
+/// Handles signals, renewed certificates and the systemd watchdog while a node is serving.
 ///
 /// Runs on its own thread until the process exits. After `start`, only that thread accesses this
 /// object.
@@ -44,12 +44,17 @@ final class ServeControl: @unchecked Sendable {
         let interval = systemd.watchdogTime.map { $0 / 3 } ?? .seconds(3_600)
         assembly.reportExpiringCertificates()
         var nextWatch = Clocks.boot + interval
+        var nextRenewal = assembly.certificates.watchesFiles ? Clocks.boot : .distantFuture
         while true {
-            let now = Clocks.boot
-            switch ProcessSignal.next(within: now < nextWatch ? nextWatch - now : .zero) {
+            let (now, due) = (Clocks.boot, min(nextWatch, nextRenewal))
+            switch ProcessSignal.next(within: now < due ? due - now : .zero) {
             case nil: break
             case .reload: reload()
             case .terminate: return drain()
+            }
+            if Clocks.boot >= nextRenewal {
+                assembly.renewCertificates(node)
+                nextRenewal = Clocks.boot + CertificateStore.watchInterval
             }
             guard Clocks.boot >= nextWatch else { continue }
             watch()

@@ -29,6 +29,14 @@ enum StartLines {
             write(log, listener.name, listener.endpoint.description, listener)
         }
         for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
+        if configuration.admin.apiKeyFile.isEmpty,
+            configuration.listeners.contains(where: { $0.kind == .http })
+        {
+            log.write(
+                .notice,
+                "API: no key is required, so every process on this host is an administrator; set "
+                    + "admin.apiKeyFile before you put a proxy in front of it")
+        }
         for warning in certificateWarnings + AccessSummary.warnings(configuration) {
             log.write(.warning, warning)
         }

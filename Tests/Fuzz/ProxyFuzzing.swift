@@ -19,9 +19,11 @@ enum ProxyFuzzing {
         let v4: [UInt8] = [192, 0, 2, 1, 198, 51, 100, 7] + ports
         let v6 = [UInt8](repeating: 0x20, count: 32) + ports
         let values: [UInt8] = [4, 0, 3, 1, 2, 3, 2, 0, 1, 0x61, 3, 0, 4, 0, 0, 0, 0]
+        let ssl: [UInt8] = [0x20, 0, 9, 7, 0, 0, 0, 0, 0x22, 0, 1, 0x61]
         let bodies: [(UInt8, UInt8, [UInt8])] = [
             (0x21, 0x11, v4), (0x21, 0x11, v4 + values), (0x21, 0x21, v6 + values),
             (0x20, 0x00, []), (0x21, 0x31, [UInt8](repeating: 0x2F, count: 216)),
+            (0x21, 0x11, v4 + ssl),
         ]
         let lines = [
             "PROXY TCP4 192.0.2.1 198.51.100.7 56324 1883\r\n",
@@ -36,6 +38,11 @@ enum ProxyFuzzing {
         let response = decode(input)
         if case .complete(let consumed, _) = response, consumed > input.count {
             return "a header consumed more bytes than were supplied"
+        }
+        if case .complete(let consumed, let source) = response {
+            let header = Array(input[..<consumed])
+            let certificate = header.withRawSpan { ProxyDecoder.certificate(in: $0) }
+            if source == .socket, certificate != .absent { return "a certificate without a client" }
         }
         for count in 0..<input.count {
             let early = decode(Array(input[..<count]))

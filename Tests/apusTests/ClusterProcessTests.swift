@@ -84,7 +84,7 @@ struct ClusterProcessTests {
         #expect(isRemoved)
         #expect(try nodes(at: http).count == 2)
         let ghost = try serve("second", join)
-        #expect(ghost.waitForExit() == 2)
+        #expect(ghost.waitForExit() == 4)
         #expect(ghost.output.contains("no longer a member of its cluster"))
         #expect(first.terminate() == 0)
         #expect(third.terminate() == 0)
@@ -122,7 +122,7 @@ struct ClusterProcessTests {
         unlink(directory.file("ready-first"))
         http = try listeners("first", first)["http"]
         #expect(try request("GET", "/api/v1/retained/kept", at: http).status == "200")
-        #expect(try serve("second", join).waitForExit() == 2)
+        #expect(try serve("second", join).waitForExit() == 4)
         let new = try ["fourth", "fifth"].map { try serve($0, join) }
         #expect(try Patience.waits { try isSafe(at: http) })
         withExtendedLifetime(new) {}

@@ -2,8 +2,8 @@ import Base
 import EventLoops
 import Policy
 
-/// The TLS contexts of all TLS listeners, loaded from their files at startup and again on each
-/// reload.
+/// The TLS contexts of all TLS listeners, loaded from their files at startup, on each reload, and
+/// when the files change.
 ///
 /// A reload replaces all contexts, or none if any file is invalid. Existing connections keep the
 /// context that they started with; see `NodeHandle.recheckCertificates`. Used by the thread that
@@ -14,31 +14,36 @@ package final class CertificateStore {
         let contexts: TLSContextStore
         /// Outlives the context, so that clients can resume TLS sessions after a reload.
         let ticketKeys: TLSTicketKeys
+        var files: FileWatch
     }
+
+    /// How often `renewChanged` is to be called.
+    package static let watchInterval = Duration.seconds(2)
 
     private var entries: [Entry] = []
     /// The secrets of all listeners' session tickets.
     let ticketSecrets = TLSTicketSecrets()
-    private var expiries: [TLSContext.Expiry] = []
+    private var expiries: [TLSContext.Expiry] { contexts.flatMap(\.current.expiries) }
     /// Warnings for the operator about the certificates currently in use.
-    package private(set) var warnings: [String] = []
+    package var warnings: [String] { contexts.flatMap(\.current.warnings) }
 
     /// Loads the files of every TLS listener.
     package init(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         for listener in listeners where listener.usesTLS {
             let ticketKeys = TLSTicketKeys(ticketSecrets, listener: listener.name)
+            let files = FileWatch(listener.tlsFiles)
             let context = try TLSContext.server(
                 TLSServerOptions(listener), ticketKeys: ticketKeys)
-            warnings += context.warnings
-            expiries += context.expiries
             entries.append(
                 Entry(
                     listener: listener, contexts: TLSContextStore(context),
-                    ticketKeys: ticketKeys))
+                    ticketKeys: ticketKeys, files: files))
         }
     }
 
     package var isEmpty: Bool { entries.isEmpty }
+
+    package var watchesFiles: Bool { entries.contains(where: \.listener.watchesCertificates) }
 
     package var contexts: [TLSContextStore] { entries.map(\.contexts) }
 
@@ -86,14 +91,31 @@ package final class CertificateStore {
                 changed[index].listener.cipherSuites = said.cipherSuites
                 changed[index].listener.groups = said.groups
             }
+            changed[index].files = FileWatch(changed[index].listener.tlsFiles)
             fresh.append(
                 try TLSContext.server(
                     TLSServerOptions(changed[index].listener),
                     ticketKeys: changed[index].ticketKeys))
         }
         entries = changed
-        warnings = fresh.flatMap(\.warnings)
-        expiries = fresh.flatMap(\.expiries)
         for (entry, context) in zip(entries, fresh) { entry.contexts.replace(with: context) }
+    }
+
+    /// Reloads each listener whose files have changed. One with an invalid file keeps its context.
+    func renewChanged() -> (isAnyRenewed: Bool, errors: [TLSError]) {
+        var (isAnyRenewed, errors) = (false, [TLSError]())
+        for (index, entry) in entries.enumerated() where entry.listener.watchesCertificates {
+            guard entries[index].files.poll() else { continue }
+            let files = FileWatch(entry.listener.tlsFiles)
+            do throws(TLSError) {
+                let options = try TLSServerOptions(entry.listener)
+                entry.contexts.replace(with: try .server(options, ticketKeys: entry.ticketKeys))
+                entries[index].files = files
+                isAnyRenewed = true
+            } catch {
+                if !errors.contains(error) { errors.append(error) }
+            }
+        }
+        return (isAnyRenewed, errors)
     }
 }

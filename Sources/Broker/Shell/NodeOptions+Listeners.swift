@@ -110,6 +110,7 @@ extension NodeOptions.Listener {
         socket.backlog = configuration.backlog
         if configuration.proxyProtocol {
             socket.proxy = ProxyOptions(trusted: configuration.trustedNetworks)
+            socket.proxy?.certificates = ClientCertificates(configuration.proxyCertificate)
         }
         socket.tls = tls
         socket.handshakeTime = configuration.connectTimeout
@@ -133,6 +134,16 @@ extension PollerKind {
     }
 }
 
+extension ClientCertificates {
+    init(_ option: ListenerConfiguration.ClientCertificate) {
+        switch option {
+        case .none: self = .none
+        case .optional: self = .optional
+        case .required: self = .required
+        }
+    }
+}
+
 extension TLSServerOptions {
     /// The TLS options of a listener that uses TLS.
     init(_ listener: ListenerConfiguration) throws(TLSError) {
@@ -142,17 +153,13 @@ extension TLSServerOptions {
                 TLSCertificateFiles(chain: $0, key: $1, keyPassword: password)
             },
             protocols: listener.kind == .tls ? ["mqtt"] : ["http/1.1"])
+        if !listener.alpn.isEmpty { protocols = listener.alpn }
         minimumVersion =
             switch listener.minimumTLS {
             case .tls12: .v1_2
             case .tls13: .v1_3
             }
-        clientCertificates =
-            switch listener.clientCertificate {
-            case .none: .none
-            case .optional: .optional
-            case .required: .required
-            }
+        clientCertificates = ClientCertificates(listener.clientCertificate)
         clientAuthorities = listener.authorities.isEmpty ? nil : listener.authorities
         revocationLists = listener.revocationLists
         ciphers = listener.ciphers.isEmpty ? nil : listener.ciphers.joined(separator: ":")
@@ -184,9 +191,13 @@ extension Policy.PeerCertificate {
         commonName = certificate.commonName ?? ""
         organization = certificate.organization ?? ""
         organizationalUnit = certificate.organizationalUnit ?? ""
-        alternativeNames =
-            certificate.dnsNames + certificate.emails + certificate.uris
-            + certificate.addresses.map(\.description)
+        alternativeNames = certificate.alternativeNames
         fingerprint = Digest.sha256(certificate.der)
+    }
+
+    /// A certificate that a trusted proxy has verified. The other fields are unknown.
+    init(proxiedCommonName: String) {
+        self.init()
+        commonName = proxiedCommonName
     }
 }

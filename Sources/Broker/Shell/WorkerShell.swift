@@ -27,6 +27,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let limits: ListenerLimits
         /// Whether client addresses come from a PROXY header.
         var isRelayed: Bool
+        /// Whether client certificates come from a PROXY header. The certificate of a TLS peer is
+        /// then the proxy's, and identifies no client.
+        var hasProxiedCertificates: Bool
 
         init(_ listener: NodeOptions.Listener, seed: UInt64) {
             name = listener.name
@@ -37,6 +40,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             gate = ListenerGate(listener.limits, seed: seed)
             limits = listener.limits
             isRelayed = listener.socket.proxy != nil
+            hasProxiedCertificates = listener.socket.proxy.map { $0.certificates != .none } ?? false
         }
     }
 
@@ -162,7 +166,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         }
         let traits = listeners[listener]
         var name = Self.name(of: peer, traits)
-        if traits.usesTLS {
+        if traits.hasProxiedCertificates {
+            name.certificate = loop.proxiedCommonName.map {
+                Policy.PeerCertificate(proxiedCommonName: $0)
+            }
+        } else if traits.usesTLS {
             name.certificate = loop.peerCertificate(of: connection).map {
                 Policy.PeerCertificate($0)
             }

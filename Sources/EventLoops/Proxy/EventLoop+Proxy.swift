@@ -4,17 +4,32 @@ import Base
 extension EventLoop {
     func beginProxy(_ index: Int32, _ arrival: Arrival) {
         table[index].pointee.stageSlot = arrivals.insert(arrival)
-        guard let proxy = listeners[Int(table[index].pointee.listener)].proxy,
-            proxy.trusts(arrival.peer.ip)
-        else {
-            let reason = "\(arrival.peer) may not send a PROXY header: not in a trusted network"
-            return beginClose(index, .handshakeFailed(reason), flush: false)
+        let number = Int(table[index].pointee.listener)
+        if listeners[number].proxy?.trusts(arrival.peer.ip) == true { return }
+        guard listeners[number].untrustedPeers.admits(now: arrival.takenAt) else {
+            return refuseUntrusted(index, arrival.peer)
         }
+        timers.cancel(table[index].pointee.deadline)
+        table[index].pointee.deadline = timers.schedule(
+            at: now + UntrustedPeerGrace.time, token: table.id(of: index).rawValue,
+            kind: TimerKind.connection.rawValue)
+    }
+
+    private func refuseUntrusted(_ index: Int32, _ peer: PeerAddress) {
+        // Without the port, so that the log recognizes repetitions.
+        let address = peer.ip?.description ?? "\(peer)"
+        let reason = "\(address) may not send a PROXY header: not in a trusted network"
+        beginClose(index, .handshakeFailed(reason), flush: false)
     }
 
     func ingestProxy(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
         let listener = listeners[Int(table[index].pointee.listener)]
         guard let proxy = listener.proxy else { return bytes.count }
+        let peer = arrivals[pointer: table[index].pointee.stageSlot].pointee.peer
+        guard proxy.trusts(peer.ip) else {
+            refuseUntrusted(index, peer)
+            return bytes.count
+        }
         let raw = UnsafeRawBufferPointer(bytes)
         switch ProxyDecoder.decode(RawSpan(_unsafeBytes: raw), proxy) {
         case .needMore:
@@ -23,7 +38,13 @@ extension EventLoop {
             beginClose(index, .handshakeFailed("PROXY header: \(fault)"), flush: false)
             return bytes.count
         case .complete(let consumed, let source):
-            passProxy(index, source, sealed: listener.tls != nil)
+            applyAddresses(index, source)
+            let header = UnsafeRawBufferPointer(rebasing: raw[..<consumed])
+            if let refusal = takeCertificate(index, header, source, proxy.certificates) {
+                beginClose(index, refusal, flush: false)
+                return bytes.count
+            }
+            passProxy(index, sealed: listener.tls != nil)
             let rest = UnsafeMutableRawBufferPointer(rebasing: bytes[consumed...])
             if rest.isEmpty || table[index].pointee.flags.contains(.closing) { return bytes.count }
             if table[index].pointee.flags.contains(.paused) { return consumed }
@@ -31,8 +52,7 @@ extension EventLoop {
         }
     }
 
-    /// Applies the addresses from a complete header and moves the connection to its next stage.
-    private func passProxy(_ index: Int32, _ source: ProxySource, sealed: Bool) {
+    private func applyAddresses(_ index: Int32, _ source: ProxySource) {
         let slot = table[index].pointee.stageSlot
         switch source {
         case .socket: break
@@ -41,6 +61,32 @@ extension EventLoop {
             arrivals[pointer: slot].pointee.peer = peer
             arrivals[pointer: slot].pointee.local = destination
         }
+    }
+
+    /// Keeps the name of a certificate that the proxy has verified. Returns a reason if the
+    /// connection must be closed.
+    private func takeCertificate(
+        _ index: Int32, _ header: UnsafeRawBufferPointer, _ source: ProxySource,
+        _ wanted: ClientCertificates
+    ) -> CloseReason? {
+        guard wanted != .none else { return nil }
+        switch ProxyDecoder.certificate(in: RawSpan(_unsafeBytes: header)) {
+        case .verified(let name):
+            arrivals[pointer: table[index].pointee.stageSlot].pointee.proxiedCommonName = name
+            return nil
+        case .unusable(let problem): return .handshakeFailed("PROXY header: " + problem)
+        case .absent:
+            guard wanted == .required else { return nil }
+            // The proxy's own health check has no certificate, which is not an error.
+            if source == .socket { return .closedByUs }
+            return .handshakeFailed(
+                "PROXY header: no client certificate, which proxyCertificate requires")
+        }
+    }
+
+    /// Moves the connection to its next stage.
+    private func passProxy(_ index: Int32, sealed: Bool) {
+        let slot = table[index].pointee.stageSlot
         table[index].pointee.stageSlot = -1
         guard admitted(index, peer: arrivals[pointer: slot].pointee.peer) else {
             arrivals.remove(slot)

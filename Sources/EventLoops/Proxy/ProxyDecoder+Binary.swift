@@ -47,6 +47,21 @@ extension ProxyDecoder {
         }
     }
 
+    /// The TLVs of a header that `decode` has accepted. Nil if it is of version 1 or has no client.
+    static func values(of header: RawSpan) -> ByteReader? {
+        guard header.byteCount >= fixedCount, byte(header, 0) == 0x0D, byte(header, 12) == 0x21
+        else { return nil }
+        let addressBytes: Int
+        switch byte(header, 13) {
+        case 0x11: addressBytes = 12
+        case 0x21: addressBytes = 36
+        case 0x31: addressBytes = 216
+        default: return nil
+        }
+        guard fixedCount + addressBytes <= header.byteCount else { return nil }
+        return ByteReader(offset: fixedCount + addressBytes, end: header.byteCount)
+    }
+
     private static func readV4(
         _ header: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> ProxySource {

@@ -11,7 +11,7 @@ import Base
 /// bytes from the start until it returns something other than `needMore`.
 ///
 /// A header can claim any address, so it must come from a trusted network: the caller checks
-/// `ProxyOptions.trusts` before reading any input. The caller also enforces the timeout and closes
+/// `ProxyOptions.trusts` before decoding any input. The caller also enforces the timeout and closes
 /// the connection after a rejection. The protocol has no error response.
 package enum ProxyDecoder {
     /// The maximum length of a version 1 line, including the line ending.
@@ -82,6 +82,8 @@ package struct ProxyOptions: Sendable {
     package var trustsUnixSockets: Bool
     /// The maximum size of a version 2 header in bytes, including TLVs.
     package var headerBytesMax: Int
+    /// Whether a header may, or must, name a client certificate that the proxy has verified.
+    package var certificates = ClientCertificates.none
 
     package init(
         trusted: [IPNetwork], trustsUnixSockets: Bool = true, headerBytesMax: Int = 4096

@@ -22,6 +22,9 @@ final class ClientTrust {
 
     /// Days before a CRL's `nextUpdate` from which its expiry is reported.
     private static let listNoticeDays = 7
+    /// The maximum size of the CA names in a certificate request. TLS allows 64 KiB, but small
+    /// clients cannot read a handshake message that exceeds one record of 16 KiB.
+    private static let announcedBytesMax = 15 * 1024
 
     private init(store: OpaquePointer, isRequired: Bool) {
         self.store = store
@@ -82,7 +85,8 @@ final class ClientTrust {
 
     /// A self-signed certificate is its own issuer.
     private func hasIssuerInFile(_ authority: OpaquePointer) -> Bool {
-        authorities.contains { X509_check_issued($0, authority) == X509_V_OK }
+        X509_check_issued(authority, authority) == X509_V_OK
+            || authorities.contains { X509_check_issued($0, authority) == X509_V_OK }
     }
 
     private func addLists(_ path: String) throws(TLSError) {
@@ -118,14 +122,24 @@ final class ClientTrust {
         SSL_CTX_set_verify(context, mode, nil)
         X509_STORE_up_ref(store)
         SSL_CTX_set_cert_store(context, store)
-        for authority in authorities { SSL_CTX_add_client_CA(context, authority) }
+        announceAuthorities(in: context)
         SSL_CTX_set_cert_verify_callback(
             context,
             { verification, argument in
                 guard let verification, let argument else { return 0 }
                 let trust = Unmanaged<ClientTrust>.fromOpaque(argument).takeUnretainedValue()
-                return trust.verify(verification, checksTime: true) ? 1 : 0
+                if trust.verify(verification, checksTime: true) { return 1 }
+                RefusedCertificate.record(verification)
+                return 0
             }, Unmanaged.passUnretained(self).toOpaque())
+    }
+
+    /// Lists all CAs or none. Without a list, a client may send any certificate. With a part of
+    /// the list, the clients of the other CAs would send none.
+    private func announceAuthorities(in context: OpaquePointer) {
+        let sizes = authorities.map { 2 + Int(i2d_X509_NAME(X509_get_subject_name($0), nil)) }
+        guard sizes.reduce(0, +) <= Self.announcedBytesMax else { return }
+        for authority in authorities { SSL_CTX_add_client_CA(context, authority) }
     }
 
     // MARK: Verifying

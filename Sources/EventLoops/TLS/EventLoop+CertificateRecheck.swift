@@ -34,7 +34,8 @@ extension EventLoop {
         else { return .notNeeded }
         let result = tls.recheck(record.pointee.stageSlot, against: store.current)
         if case .refused(let reason) = result {
-            beginClose(index, .handshakeFailed("TLS: " + reason), flush: false)
+            let label = tls.peerCertificate(record.pointee.stageSlot).map { " (\($0.label))" } ?? ""
+            beginClose(index, .handshakeFailed("TLS: " + reason + label), flush: false)
         }
         return result
     }

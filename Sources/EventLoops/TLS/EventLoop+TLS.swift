@@ -54,7 +54,8 @@ extension EventLoop {
         case .failed(let reason):
             // Send the alert and give the peer time to read it.
             record.pointee.flags.insert(.lingers)
-            beginClose(index, .handshakeFailed("TLS: " + reason), flush: true)
+            let label = tls.refusedCertificate.takeLabel().map { " (\($0))" } ?? ""
+            beginClose(index, .handshakeFailed("TLS: " + reason + label), flush: true)
             return bytes.count
         }
         let ready = tls.plainCount(slot)

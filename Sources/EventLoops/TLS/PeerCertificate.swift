@@ -24,6 +24,12 @@ package struct PeerCertificate: Equatable, Sendable {
     package let emails: [String]
     package let uris: [String]
     package let addresses: [IPAddress]
+    /// The names of all four kinds, in the certificate's order. An unusable name is empty, so that
+    /// a later one does not take its place.
+    package let alternativeNames: [String]
+
+    /// The maximum length of one part of `label`, in Unicode scalars.
+    private static let labelPartMax = 128
 
     /// Returns nil if OpenSSL cannot encode the verified certificate, which means that memory ran
     /// out.
@@ -43,6 +49,19 @@ package struct PeerCertificate: Equatable, Sendable {
         emails = names.emails
         uris = names.uris
         addresses = names.addresses
+        alternativeNames = names.ordered
+    }
+
+    /// Identifies the certificate in the log. Its owner chose the text, so the log must escape it.
+    var label: String {
+        let name = subject.isEmpty ? alternativeNames.first ?? "" : subject
+        return "subject \(Self.shortened(name)); issuer \(Self.shortened(issuer)); "
+            + "serial \(Self.shortened(serial))"
+    }
+
+    static func shortened(_ text: String) -> String {
+        guard text.unicodeScalars.count > labelPartMax else { return text }
+        return String(text.unicodeScalars.prefix(labelPartMax)) + "..."
     }
 
     static func der(of certificate: OpaquePointer) -> [UInt8]? {
@@ -105,6 +124,7 @@ struct AlternativeNames {
     var emails: [String] = []
     var uris: [String] = []
     var addresses: [IPAddress] = []
+    var ordered: [String] = []
 
     init(_ certificate: OpaquePointer) {
         guard let names = apus_tls_alternative_names(certificate) else { return }
@@ -125,8 +145,9 @@ struct AlternativeNames {
         case GEN_EMAIL: text.map { emails.append($0) }
         case GEN_URI: text.map { uris.append($0) }
         case GEN_IPADD: Self.address(bytes).map { addresses.append($0) }
-        default: break
+        default: return
         }
+        ordered.append((type == GEN_IPADD ? Self.address(bytes)?.description : text) ?? "")
     }
 
     private static func address(_ bytes: [UInt8]) -> IPAddress? {

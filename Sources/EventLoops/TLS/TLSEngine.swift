@@ -58,6 +58,7 @@ package final class TLSEngine {
     /// The number of handshakes in progress for each listener that has its own limit. A listener is
     /// identified by its ticket keys, which survive a reload.
     private var listenerHandshakes: [ObjectIdentifier: Int] = [:]
+    let refusedCertificate = RefusedCertificate()
     package private(set) var counters = TLSCounters()
 
     package init(_ limits: TLSLimits) {
@@ -116,6 +117,7 @@ package final class TLSEngine {
             return false
         }
         if context.isServer { SSL_set_accept_state(ssl) } else { SSL_set_connect_state(ssl) }
+        if context.trust != nil { refusedCertificate.observe(ssl) }
         session.pointee.ssl = ssl
         session.pointee.phase = .handshaking
         counters.handshaking += 1

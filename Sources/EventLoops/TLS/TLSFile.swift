@@ -13,12 +13,16 @@ struct TLSFile {
 
     init(_ path: String, remedy: String) throws(TLSError) {
         self.path = path
-        self.remedy = remedy
+        let saved: [UInt8]
         do throws(FileError) {
-            bytes = try FileBytes.read(path, limit: Self.bytesMax)
+            saved = try FileBytes.read(path, limit: Self.bytesMax)
         } catch {
             throw TLSError(file: path, problem: error.problem, remedy: remedy)
         }
+        bytes = PEMEncoding.normalized(saved)
+        self.remedy =
+            PEMEncoding.isDER(saved)
+            ? "the file is binary (DER or PKCS #12), so convert it to PEM with openssl" : remedy
     }
 
     /// All certificates, in order; the caller frees them.
@@ -37,20 +41,28 @@ struct TLSFile {
 
     /// The private key; the caller frees it.
     func key(password: String?) throws(TLSError) -> OpaquePointer {
-        let key = withMemory { memory in
-            (password ?? "").withCString {
-                // Without a callback, OpenSSL uses the user argument as the password.
-                PEM_read_bio_PrivateKey(memory, nil, nil, UnsafeMutableRawPointer(mutating: $0))
-            }
-        }
-        if let key { return key }
+        let scalars = (password ?? "").unicodeScalars
+        if let key = decrypt(String(scalars)) { return key }
+        // Try both, because `openssl -passout file:` makes a byte order mark part of the password.
+        if scalars.first == "\u{FEFF}", let key = decrypt(String(scalars.dropFirst())) { return key }
         guard String(decoding: bytes, as: UTF8.self).contains("ENCRYPTED") else {
             throw TLSError(file: path, problem: "no PEM private key found", remedy: remedy)
         }
         throw TLSError(
             file: path,
             problem: "the key is encrypted" + (password == nil ? "" : " with a different password"),
-            remedy: "put its password in the listener's keyPasswordFile")
+            remedy: scalars.contains("\0")
+                ? "the listener's keyPasswordFile looks like UTF-16, so save it as UTF-8"
+                : "put its password in the listener's keyPasswordFile")
+    }
+
+    private func decrypt(_ password: String) -> OpaquePointer? {
+        withMemory { memory in
+            password.withCString {
+                // Without a callback, OpenSSL uses the user argument as the password.
+                PEM_read_bio_PrivateKey(memory, nil, nil, UnsafeMutableRawPointer(mutating: $0))
+            }
+        }
     }
 
     /// Returns every block with this label, or throws. A CA or a CRL is never dropped silently.

@@ -24,6 +24,7 @@ enum ClusterRules {
             ]
         }
         problems += reachProblems(own, cluster).map { Problem("listeners.links", $0) }
+        problems += keyProblems(own, configuration)
         problems += membershipProblems(own, cluster).map { Problem(list, $0) }
         if configuration.storage != .disk {
             problems.append(("storage", "storage: must be disk for a node of a cluster"))
@@ -50,25 +51,35 @@ enum ClusterRules {
         return problems
     }
 
-    /// Checks that other nodes can reach this node, and that traffic between hosts is
-    /// authenticated.
+    /// Checks that other nodes can reach this node.
     private static func reachProblems(
         _ own: SeedAddress, _ cluster: Configuration.Cluster
     ) -> [String] {
-        var problems: [String] = []
-        if own.port == 0 || (own.isWildcard && !cluster.address.isEmpty) {
-            problems.append(
-                "cluster.address: must be an address that other nodes can reach, not \(own)")
+        guard own.port == 0 || (own.isWildcard && !cluster.address.isEmpty) else { return [] }
+        return ["cluster.address: must be an address that other nodes can reach, not \(own)"]
+    }
+
+    /// Checks that a node without a key neither connects to another host nor listens for one.
+    private static func keyProblems(_ own: SeedAddress, _ configuration: Configuration) -> [Problem] {
+        let cluster = configuration.cluster
+        guard cluster.keyFile.isEmpty, !cluster.isInsecure else { return [] }
+        let remedy = "create a key with 'head -c 32 /dev/urandom > FILE' and copy it to every node"
+        if (cluster.nodes + cluster.join + [own]).contains(where: { $0.literal?.isLocal != true }) {
+            let text = "cluster.keyFile: is required unless all nodes are on loopback; " + remedy
+            return [("listeners.links", text)]
         }
-        let leavesHost = (cluster.nodes + cluster.join + [own]).contains {
-            $0.literal?.isLocal != true
+        return configuration.listeners.filter(isOpenToOtherNodes).map { listener in
+            let option = "listeners.\(listener.name)"
+            let text =
+                "cluster.keyFile: is required because \(option) listens on \(listener.endpoint); "
+                + "listen on loopback, or " + remedy
+            return (option, text)
         }
-        if cluster.keyFile.isEmpty, !cluster.isInsecure, leavesHost {
-            problems.append(
-                "cluster.keyFile: is required unless all nodes are on loopback; create a key with "
-                    + "'head -c 32 /dev/urandom > FILE' and copy it to every node")
-        }
-        return problems
+    }
+
+    private static func isOpenToOtherNodes(_ listener: ListenerConfiguration) -> Bool {
+        (listener.kind == .links || listener.kind == .gossip) && !listener.address.isLocal
+            && !listener.endpoint.canonical.hasPrefix("localhost:")
     }
 
     private static func membershipProblems(

@@ -58,6 +58,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var connectRatePerAddress = 0
     package var connectTimeout = Duration.seconds(10)
     package var proxyProtocol = false
+    /// Whether the PROXY header may, or must, name a client certificate.
+    package var proxyCertificate = ClientCertificate.none
     package var trustedNetworks: [IPNetwork] = []
     /// The WebSocket URL path. If empty, `/mqtt` and `/` are served.
     package var path = ""
@@ -76,6 +78,9 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var revocationLists: [String] = []
     package var minimumTLS = TLSVersion.tls12
     package var handshakes = 256
+    /// The application protocols. If empty, the kind's standard name is used.
+    package var alpn: [String] = []
+    package var watchesCertificates = true
 
     package init(name: String, kind: Kind, address: ListenAddress? = nil) {
         self.name = name
@@ -86,6 +91,19 @@ package struct ListenerConfiguration: Equatable, Sendable {
     /// True if clients connect with TLS. An HTTP listener uses TLS if it has a certificate or key.
     package var usesTLS: Bool {
         kind.usesTLS || kind == .http && !(certificates.isEmpty && keys.isEmpty)
+    }
+
+    /// Whether an MQTT client may, or must, have a certificate, wherever its TLS ends.
+    package var certificateDemand: ClientCertificate {
+        if proxyCertificate != .none { return proxyCertificate }
+        return kind.usesTLS ? clientCertificate : .none
+    }
+
+    /// The paths of all files that the listener's TLS context is built from.
+    package var tlsFiles: [String] {
+        (certificates + keys + revocationLists + [authorities, keyPasswordFile]).filter {
+            !$0.isEmpty
+        }
     }
 
     /// The address to bind. A name counts as a wildcard until `NodeLocator` has resolved it.

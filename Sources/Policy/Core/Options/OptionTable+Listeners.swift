@@ -41,6 +41,10 @@ extension OptionTable {
         .flag(
             "proxyProtocol", \.proxyProtocol, .restart,
             "Take client addresses from the PROXY protocol (version 1 or 2) of a load balancer."),
+        .choice(
+            "proxyCertificate", \.proxyCertificate, .restart,
+            "Take the common name of a client certificate that the proxy has verified from its "
+                + "PROXY version 2 header."),
         .list(
             "trustedNetworks", \.trustedNetworks, "networks such as 10.0.0.0/8", .restart,
             "Proxies whose PROXY header or `X-Forwarded-For` is trusted.", print: \.description,
@@ -95,6 +99,14 @@ extension OptionTable {
             "Certificate revocation lists (CRLs), in PEM form. If any is given, each CA that "
                 + "issues client certificates needs one.", print: { $0 },
             parse: { $0.isEmpty ? nil : $0 }),
+        .flag(
+            "watchCertificates", \.watchesCertificates, .restart,
+            "Reload certificates, keys, CAs and CRLs when their files change, without SIGHUP."),
+        .list(
+            "alpn", \.alpn, "names of 1 to 255 bytes", .restart,
+            "Application protocols (ALPN), in order of preference. Defaults to `mqtt` for kind "
+                + "`tls`, and to `http/1.1` otherwise.", print: { $0 },
+            parse: { (1...255).contains($0.utf8.count) ? $0 : nil }),
         .choice("minimumTLS", \.minimumTLS, .restart, "The oldest TLS version that is accepted."),
         .integer(
             "handshakes", \.handshakes, 1...1_000_000, .restart,

@@ -1,0 +1,26 @@
+import Base
+import EventLoops
+import Policy
+
+/// Applies renewed TLS files to the running node. Called by the thread that calls `reload`.
+extension NodeAssembly {
+    static let certificateSubject = "certificates"
+
+    /// Reloads the TLS files that have changed. Call it every `CertificateStore.watchInterval`.
+    package func renewCertificates(_ node: NodeHandle) {
+        let (isAnyRenewed, errors) = certificates.renewChanged()
+        for error in errors {
+            report(.reloadFailed(subject: Self.certificateSubject, reason: "\(error)"))
+        }
+        if isAnyRenewed { _ = applyCertificates(node) }
+    }
+
+    /// Disconnects the clients that the new contexts refuse, and reports the reload.
+    func applyCertificates(_ node: NodeHandle) -> NodeEvent {
+        node.recheckCertificates()
+        for warning in certificates.warnings { environment.log(.warning, warning) }
+        let result = report(.reloaded(subject: Self.certificateSubject))
+        reportExpiringCertificates()
+        return result
+    }
+}
