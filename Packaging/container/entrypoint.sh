@@ -5,7 +5,8 @@ set -eu
 digests=/var/lib/apus/api-keys
 key=/var/lib/apus/admin.key
 
-[ "${1:-}" = serve ] && [ -z "${APUS_ADMIN__API_KEY_FILE+set}" ] || exec apus "$@"
+[ "${1:-}" = serve ] || exec apus "$@"
+[ -z "${APUS_ADMIN__API_KEY_FILE+set}" ] || exec apus "$@"
 
 # A public HTTP listener is invalid without a key file, so the second attempt supplies one. If that
 # fails too, the node reports the error.

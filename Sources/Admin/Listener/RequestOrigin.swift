@@ -58,9 +58,9 @@ struct RequestOrigin: Sendable {
         return name.hasPrefix("x-forwarded-") || ["forwarded", "x-real-ip", "via"].contains(name)
     }
 
-    /// Detects a bare `proxy_pass` of nginx before 1.29.7, which adds no forwarding header. It sends
-    /// HTTP/1.0 with `Connection: close`, which is redundant in that version. Later versions cannot
-    /// be told from a local client.
+    /// Detects a bare `proxy_pass` of nginx before 1.29.7, which adds no forwarding header. It
+    /// sends HTTP/1.0 with `Connection: close`, which is redundant in that version. Later versions
+    /// cannot be told from a local client.
     private static func hasDefaultsOfNginx(
         _ connection: ConnectionOrigin, _ headers: HTTPFields
     ) -> Bool {

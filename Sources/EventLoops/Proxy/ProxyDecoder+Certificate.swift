@@ -46,7 +46,8 @@ extension ProxyDecoder {
         let bytes = ssl.extracting(names.first ?? 0..<0).array
         guard result == 0 else {
             let name = PeerCertificate.shortened(String(decoding: bytes, as: UTF8.self))
-            return .unusable("the proxy could not verify the certificate CN=\(name): error \(result)")
+            return .unusable(
+                "the proxy could not verify the certificate CN=\(name): error \(result)")
         }
         guard !bytes.isEmpty else {
             return .unusable(

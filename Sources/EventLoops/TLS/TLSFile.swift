@@ -44,7 +44,9 @@ struct TLSFile {
         let scalars = (password ?? "").unicodeScalars
         if let key = decrypt(String(scalars)) { return key }
         // Try both, because `openssl -passout file:` makes a byte order mark part of the password.
-        if scalars.first == "\u{FEFF}", let key = decrypt(String(scalars.dropFirst())) { return key }
+        if scalars.first == "\u{FEFF}", let key = decrypt(String(scalars.dropFirst())) {
+            return key
+        }
         guard String(decoding: bytes, as: UTF8.self).contains("ENCRYPTED") else {
             throw TLSError(file: path, problem: "no PEM private key found", remedy: remedy)
         }

@@ -40,7 +40,7 @@ class ClientCertificateTests(harness.ClusterTest):
         with self.assertRaises(OSError):
             self.node.login(listener="tls", tls=presenting(stranger, self.server))
         harness.wait_until(lambda: "forged" in self.node.log)
-        self.assertRegex(self.node.log, r"certificate refused: .*subject CN=pump-7.*forged; issuer CN=server; serial \w")
+        self.assertRegex(self.node.log, r"refused: .*subject CN=pump-7.*forged; issuer CN=server; serial \w")
 
     def test_alpn_follows_the_option(self):
         context = harness.trusting(self.server)
@@ -91,7 +91,7 @@ class FileTests(unittest.TestCase):
         for name, (encoding, ending) in forms.items():
             chain, key, trusted = [(path.read_text() + "\n").replace("\n", ending).encode(encoding)
                                    for path in (*self.server, device.chain)]
-            files = harness.Certificate(self.cluster.write(name + ".crt", chain), self.cluster.write(name + ".key", key))
+            files = harness.Certificate(self.cluster.write(f"{name}.crt", chain), self.cluster.write(f"{name}.k", key))
             options |= listener(
                 name, files, clientCertificate="required", authorities=self.cluster.write(name, chain + trusted))
         (node,) = self.cluster.start(1, options)

@@ -6,6 +6,7 @@ import socket
 import struct
 import subprocess
 import unittest
+import warnings
 
 import harness
 from certificates import issue, listener, presenting
@@ -45,6 +46,10 @@ class ProxyTests(harness.ClusterTest):
             options |= {f"listeners.{name}.{option}": value for option, value in own.items()}
         return options | listener("tls", cls.server, proxyCertificate="optional", clientCertificate="required",
                                   authorities=cls.server.chain, **proxied)
+
+    def setUp(self):
+        # A `Client` that gets no CONNACK leaves its socket to the garbage collector.
+        self.enterContext(warnings.catch_warnings(action="ignore", category=ResourceWarning))
 
     def user(self, address, tls, **options):
         """The user that a client becomes: empty if it is anonymous, and None if its connection is closed."""

@@ -38,7 +38,8 @@ class ImageTest(unittest.TestCase):
             node = self.start(
                 network, network.add_host()[0], {"/var/lib/apus": volume}, {"APUS_LISTENERS__HTTP": listener})
             node.wait_for("apus", "ctl", "whoami", "--json", output='"file"')
-            self.assertEqual(node.execute("apus", "ctl", "whoami", "--url", "127.0.0.1:8091", check=False).returncode, 4)
+            keyless = node.execute("apus", "ctl", "whoami", "--url", "127.0.0.1:8091", check=False)
+            self.assertEqual(keyless.returncode, 4)
             keys.add(key := (volume / "admin.key").read_text().strip())
             self.assertIn("/var/lib/apus/admin.key", node.log)
             self.assertNotIn(key, node.log)
@@ -59,7 +60,8 @@ class ImageTest(unittest.TestCase):
         (volume / "mine").touch()
         (volume / "mine.yaml").write_text("admin: {apiKeyFile: mine}\n")
         command = [*self.image.entry_point, "serve", "--config", "mine.yaml"]
-        self.start(network, network.add_host()[0], {"/var/lib/apus": volume}, command=command).wait_for("apus", "health")
+        node = self.start(network, network.add_host()[0], {"/var/lib/apus": volume}, command=command)
+        node.wait_for("apus", "health")
         self.assertFalse((volume / "admin.key").exists())
 
     def test_environment_configures_the_node_and_the_volume_keeps_sessions(self):

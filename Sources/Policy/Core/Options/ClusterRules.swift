@@ -60,7 +60,8 @@ enum ClusterRules {
     }
 
     /// Checks that a node without a key neither connects to another host nor listens for one.
-    private static func keyProblems(_ own: SeedAddress, _ configuration: Configuration) -> [Problem] {
+    private static func keyProblems(_ own: SeedAddress, _ configuration: Configuration) -> [Problem]
+    {
         let cluster = configuration.cluster
         guard cluster.keyFile.isEmpty, !cluster.isInsecure else { return [] }
         let remedy = "create a key with 'head -c 32 /dev/urandom > FILE' and copy it to every node"
