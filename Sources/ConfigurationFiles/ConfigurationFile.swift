@@ -146,7 +146,8 @@ package struct ConfigurationFile {
             throw error(line, "has curly quotes; use straight double quotes (\")")
         }
         if scalar.text.unicodeScalars.contains(where: \.isInvisible) {
-            throw error(line, "'\(scalar.text)' has an invisible character; remove it")
+            let shown = scalar.text.shownAsOptionValue
+            throw error(line, "'\(shown)' has an invisible character; remove it")
         }
     }
 }

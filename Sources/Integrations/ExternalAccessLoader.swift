@@ -53,12 +53,10 @@ package final class ExternalAccessLoader: Sendable {
         let options = configuration.authentication
         if options.order.contains(.jwt) {
             _ = BackgroundTasks.group
-            let keys = try TokenKeyFiles.read(options.jwt)
+            let keys = try TokenKeyFiles.read(options.jwt, warn: environment.warn)
             if !options.jwt.jwksURL.isEmpty {
-                try Self.check(
-                    url: options.jwt.jwksURL, "authentication.jwt.jwksURL",
-                    authorities: options.jwt.authorities)
-                keySet = RemoteKeySet(options.jwt, after: lastKeySet.withLock { $0 }, environment)
+                keySet = try RemoteKeySet(
+                    options.jwt, after: lastKeySet.withLock { $0 }, environment)
             }
             access.jwt = TokenAuthenticator(configuration, keys, keySet, environment)
             access.sources.formUnion(keys.map(\.source) + (keySet.map { [$0.source] } ?? []))
@@ -75,22 +73,9 @@ package final class ExternalAccessLoader: Sendable {
     }
 
     /// The errors do not quote the URL, because its query may hold a secret.
-    static func check(url: String, _ option: String, authorities: String) throws(PolicyFileError) {
+    static func check(url: String, _ option: String) throws(PolicyFileError) {
         if let problem = OutboundHTTP.problem(url: url) {
             throw PolicyFileError(path: option, problem: problem, remedy: "correct the URL")
         }
-        if let problem = OutboundHTTP.problem(authorities: authorities) {
-            throw PolicyFileError(
-                path: authorities, problem: problem, remedy: "check the path and its contents")
-        }
-    }
-
-    /// Reads a file that holds one secret. A final line break is not part of it.
-    static func secret(in path: String) throws(PolicyFileError) -> [UInt8] {
-        var secret = try PolicyFiles.bytes(path)
-        if secret.last == 0x0A {
-            secret.removeLast(secret.suffix(2) == [0x0D, 0x0A] ? 2 : 1)
-        }
-        return secret
     }
 }

@@ -12,6 +12,7 @@ final class Callback: Sendable {
 
     /// A question about a client.
     struct Query: Sendable {
+        /// The encoded parameters, which a GET request has in its URL.
         let body: [UInt8]
         let client: CallbackClient
         let cancellation: Cancellation?
@@ -46,25 +47,22 @@ final class Callback: Sendable {
     /// The option group, such as `authentication.http`.
     private let name: String
     private let options: CallbackConfiguration
-    private let fields: Set<String>
-    private let headers: [(name: String, value: String)]
+    private let parser: ResponseParser
     private let environment: ExternalAccessLoader.Environment
     private let client: OutboundHTTP
     /// Part of every cache key, so that the digests of passwords are useless on their own.
     private let salt = SecureRandom.bytes(16)
     private let state: Guarded<State>
 
-    /// `fields` are the optional fields of an `allow`.
     init(
-        _ name: String, _ options: CallbackConfiguration, fields: Set<String>,
+        _ name: String, _ options: CallbackConfiguration, _ purpose: RequestTemplate.Purpose,
         _ environment: ExternalAccessLoader.Environment
     ) throws(PolicyFileError) {
-        try ExternalAccessLoader.check(
-            url: options.url, name + ".url", authorities: options.authorities)
-        headers = try [("Content-Type", "application/json")] + Self.credentials(options.tokenFile)
+        try ExternalAccessLoader.check(url: options.url, name + ".url")
+        let route = try OutboundRoute(options.outbound, group: name, tokenFile: options.tokenFile)
         self.name = name
         self.options = options
-        self.fields = fields
+        parser = ResponseParser(options, purpose)
         self.environment = environment
         state = Guarded(
             State(
@@ -72,19 +70,7 @@ final class Callback: Sendable {
                     slotsMax: options.connections, waitingMax: Self.waitingMax,
                     bytesMax: Self.waitingBytesMax)))
         client = OutboundHTTP(
-            connectionsMax: options.connections, requestsMax: options.connections,
-            authorities: options.authorities, authoritiesOption: name + ".authorities")
-    }
-
-    private static func credentials(_ path: String) throws(PolicyFileError) -> [(String, String)] {
-        if path.isEmpty { return [] }
-        let token = try ExternalAccessLoader.secret(in: path)
-        guard (1...8_192).contains(token.count), token.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            throw PolicyFileError(
-                path: path, problem: "must hold one line of 1 to 8192 ASCII characters, no spaces",
-                remedy: "create a token with: openssl rand -hex 32")
-        }
-        return [("Authorization", "Bearer " + String(decoding: token, as: UTF8.self))]
+            route, connectionsMax: options.connections, requestsMax: options.connections)
     }
 
     /// Returns the outcome immediately, or returns nil and later calls `completion` exactly once.
@@ -142,7 +128,7 @@ final class Callback: Sendable {
         record(Outage(result), query)
         do {
             let response = try result.get()
-            let decision = try CallbackResponse.parse(response, fields: fields)
+            let decision = try parser.parse(response)
             keep(decision, job, bytes: response.body.count, askedAt: now)
             return .success(decision)
         } catch {
@@ -152,9 +138,16 @@ final class Callback: Sendable {
 
     private func send(_ body: [UInt8]) async -> Result<OutboundHTTP.Response, OutboundHTTP.Failure>
     {
-        let request = OutboundHTTP.Request(
-            url: options.url, headers: headers, body: body, timeout: options.timeout,
-            responseBytesMax: Self.responseBytesMax)
+        var request = OutboundHTTP.Request(
+            url: options.url, timeout: options.timeout, responseBytesMax: Self.responseBytesMax)
+        if options.effectiveEncoding == .query {
+            let base = String(options.url.prefix { $0 != "#" })
+            request.url =
+                base + (base.contains("?") ? "&" : "?") + String(decoding: body, as: UTF8.self)
+        } else {
+            let type = options.effectiveEncoding == .form ? "x-www-form-urlencoded" : "json"
+            (request.headers, request.body) = ([("Content-Type", "application/" + type)], body)
+        }
         do {
             return .success(try await client.send(request))
         } catch {
@@ -165,7 +158,7 @@ final class Callback: Sendable {
     private func keep(_ decision: CallbackResponse, _ job: Job, bytes: Int, askedAt: Instant) {
         var time = options.cacheTime
         if decision.result != .allow { time = min(time, Self.denialCacheTime) }
-        if let expiry = decision.expiresAt {
+        if let expiry = decision.identity.expiry {
             let remaining = expiry - Double(environment.wallTime().milliseconds) / 1_000
             time = min(time, .seconds(Int(min(max(remaining, 0), 86_400))))
         }

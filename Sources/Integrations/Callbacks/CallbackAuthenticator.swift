@@ -9,6 +9,7 @@ struct CallbackAuthenticator: Authenticator {
     static let source: UInt64 = 0
 
     private let callback: Callback
+    private let template: RequestTemplate?
     private let rule: TenantRule
     /// How long a login may wait in the queue, by listener. It leaves time for the response within
     /// `connectTimeout`; otherwise a long queue would get answers only for closed connections.
@@ -18,11 +19,11 @@ struct CallbackAuthenticator: Authenticator {
     init(
         _ configuration: Configuration, _ environment: ExternalAccessLoader.Environment
     ) throws(PolicyFileError) {
-        callback = try Callback(
-            "authentication.http", configuration.authentication.http,
-            fields: ["user", "tenant", "rules", "expiresAt"], environment)
+        let options = configuration.authentication.http
+        callback = try Callback("authentication.http", options, .login, environment)
+        template = try RequestTemplate(options, .login, group: "authentication.http")
         rule = configuration.tenancy.rule
-        let timeout = configuration.authentication.http.timeout
+        let timeout = options.timeout
         waitMax = configuration.listeners.reduce(into: [:]) {
             $0[$1.name] = max($1.connectTimeout - timeout, $1.connectTimeout / 2)
         }
@@ -34,18 +35,23 @@ struct CallbackAuthenticator: Authenticator {
     ) -> AuthenticationResult? {
         guard request.method == nil else { return .notMine }
         let claimed = rule.principal(request.username ?? "", request)
+        guard let body = body(request, claimed) else {
+            return .refused(
+                .badUserOrPassword("the password is not UTF-8, so JSON cannot hold it")
+                    .naming(option: "authentication.http.encoding"))
+        }
         let query = Callback.Query(
-            body: Self.body(request, claimed),
+            body: body,
             client: CallbackClient(
                 tenant: claimed.tenant, address: request.peerAddress, clientID: request.clientID),
             cancellation: request.cancellation, waitMax: waitMax[request.listener])
         return callback.ask(query) {
-            completion(result($0, request, claimed))
-        }.map { result($0, request, claimed) }
+            completion(result($0, request))
+        }.map { result($0, request) }
     }
 
     private func result(
-        _ outcome: Callback.Outcome, _ request: AuthenticationRequest, _ claimed: Principal
+        _ outcome: Callback.Outcome, _ request: AuthenticationRequest
     ) -> AuthenticationResult {
         do throws(AuthenticationRefusal) {
             let decision = try outcome.mapError(Self.refusal).get()
@@ -54,15 +60,12 @@ struct CallbackAuthenticator: Authenticator {
             case .deny: throw .badUserOrPassword(decision.denial)
             case .allow: break
             }
-            let identity = ExternalIdentity(
-                user: decision.user ?? claimed.user, tenant: decision.tenant ?? claimed.tenant.text,
-                rules: decision.rules, expiry: decision.expiresAt)
             return .accepted(
-                try identity.principal(
+                try decision.identity.principal(
                     source: Self.source, subject: "the callback's response", request, rule,
                     now: wallTime()))
         } catch {
-            return .refused(error.naming(option: "authentication.http"))
+            return .refused(error.naming(option: error.option ?? "authentication.http"))
         }
     }
 
@@ -71,7 +74,17 @@ struct CallbackAuthenticator: Authenticator {
         return failure == .busy ? .serverBusy(text) : .unavailable(text)
     }
 
-    private static func body(_ request: AuthenticationRequest, _ claimed: Principal) -> [UInt8] {
+    private func body(_ request: AuthenticationRequest, _ claimed: Principal) -> [UInt8]? {
+        guard let template else { return Self.json(request, claimed) }
+        let values = [
+            "clientid": request.clientID, "username": request.username ?? "",
+            "peerhost": request.peerAddress, "tenant": claimed.tenant.text, "user": claimed.user,
+            "listener": request.listener, "cert_common_name": request.certificate?.commonName ?? "",
+        ]
+        return template.render(values, password: request.password ?? [])
+    }
+
+    private static func json(_ request: AuthenticationRequest, _ claimed: Principal) -> [UInt8] {
         var body = JSONObjectWriter()
         body.add("clientID", request.clientID)
         body.add("username", request.username)

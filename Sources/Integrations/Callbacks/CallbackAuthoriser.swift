@@ -3,11 +3,13 @@ import Policy
 /// Asks `authorisation.http.url` about each connect, publish and subscribe.
 struct CallbackAuthoriser: Authoriser {
     private let callback: Callback
+    private let template: RequestTemplate?
 
     init(
         _ options: CallbackConfiguration, _ environment: ExternalAccessLoader.Environment
     ) throws(PolicyFileError) {
-        callback = try Callback("authorisation.http", options, fields: [], environment)
+        callback = try Callback("authorisation.http", options, .action, environment)
+        template = try RequestTemplate(options, .action, group: "authorisation.http")
     }
 
     var epoch: UInt64 { 1 }
@@ -18,6 +20,59 @@ struct CallbackAuthoriser: Authoriser {
         _ action: AccessAction, of client: ClientIdentity,
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
+        let bodies = template.map { Self.bodies(action, client, $0) } ?? Self.bodies(action, client)
+        let waitMax = CallbackConfiguration.checkWaitMax / max(bodies.count, 1)
+        return ask(bodies[...], waitMax: waitMax, client, completion)
+    }
+
+    /// Sends the requests one after the other, for as long as they are allowed.
+    private func ask(
+        _ bodies: ArraySlice<[UInt8]>, waitMax: Duration, _ client: ClientIdentity,
+        _ completion: @escaping AccessCompletion
+    ) -> AccessVerdict? {
+        guard let body = bodies.first else { return .allowed(needsDeliveryCheck: false) }
+        let next: @Sendable (Callback.Outcome) -> AccessVerdict? = { outcome in
+            let verdict = Self.verdict(outcome)
+            guard case .allowed = verdict else { return verdict }
+            return ask(bodies.dropFirst(), waitMax: waitMax, client, completion)
+        }
+        let query = Callback.Query(
+            body: body,
+            client: CallbackClient(
+                tenant: client.tenant, address: client.peerAddress, clientID: client.clientID),
+            cancellation: client.cancellation, waitMax: waitMax)
+        return callback.ask(query) { if let verdict = next($0) { completion(verdict) } }.flatMap(
+            next)
+    }
+
+    /// Other brokers do not ask about connecting. mosquitto asks about a subscription (`acc` 4) and
+    /// about each delivery (`acc` 1), and many services restrict only the latter. Apus asks both
+    /// about the filter.
+    private static func bodies(
+        _ action: AccessAction, _ client: ClientIdentity, _ template: RequestTemplate
+    ) -> [[UInt8]] {
+        func body(_ topic: String, _ qos: UInt8, retain: Bool = false, acc: Int) -> [UInt8] {
+            let isPublish = acc == 2
+            let values: [String: String] = [
+                "clientid": client.clientID, "username": client.unambiguousLoginName,
+                "user": client.user,
+                "tenant": client.tenant.text, "peerhost": client.peerAddress, "topic": topic,
+                "action": isPublish ? "publish" : "subscribe", "access": isPublish ? "2" : "1",
+                "acc": String(acc), "qos": String(qos), "retain": String(retain),
+            ]
+            return template.render(values) ?? []
+        }
+        switch action {
+        case .connect, .unsubscribe, .receive: return []
+        case .publish(let topic, let qos, let retain):
+            return [body(topic, qos, retain: retain, acc: 2)]
+        case .subscribe(let filter, let qos):
+            let (subscribe, read) = (body(filter, qos, acc: 4), body(filter, qos, acc: 1))
+            return subscribe == read ? [subscribe] : [subscribe, read]
+        }
+    }
+
+    private static func bodies(_ action: AccessAction, _ client: ClientIdentity) -> [[UInt8]] {
         var body = JSONObjectWriter()
         switch action {
         case .connect: body.add("action", "connect")
@@ -31,18 +86,13 @@ struct CallbackAuthoriser: Authoriser {
             body.add("topic", filter)
             body.add("qos", json: String(qos).utf8)
         // A client may always remove a subscription, and receives what its subscriptions match.
-        case .unsubscribe, .receive: return .allowed(needsDeliveryCheck: false)
+        case .unsubscribe, .receive: return []
         }
         body.add("tenant", client.tenant.text)
         body.add("user", client.user)
         body.add("clientID", client.clientID)
         body.add("address", client.peerAddress)
-        let query = Callback.Query(
-            body: body.bytes,
-            client: CallbackClient(
-                tenant: client.tenant, address: client.peerAddress, clientID: client.clientID),
-            cancellation: client.cancellation, waitMax: CallbackConfiguration.checkWaitMax)
-        return callback.ask(query) { completion(Self.verdict($0)) }.map(Self.verdict)
+        return [body.bytes]
     }
 
     private static func verdict(_ outcome: Callback.Outcome) -> AccessVerdict {

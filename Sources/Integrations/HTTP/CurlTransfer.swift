@@ -13,6 +13,7 @@ final class CurlTransfer {
 
     let handle: UnsafeMutableRawPointer
     private let bodyBytesMax: Int
+    private let needsOnlyStatus: Bool
     private let errorText = UnsafeMutablePointer<CChar>.allocate(capacity: Int(CURL_ERROR_SIZE))
     /// The lists that the handle refers to.
     private var lists: [UnsafeMutablePointer<curl_slist>] = []
@@ -33,6 +34,7 @@ final class CurlTransfer {
         }
         self.handle = handle
         bodyBytesMax = exchange.responseBytesMax
+        needsOnlyStatus = exchange.needsOnlyStatus
         errorText.initialize(to: 0)
         try check(apus_curl_set_pointer(handle, CURLOPT_ERRORBUFFER, errorText))
         try check(apus_curl_set_pointer(handle, CURLOPT_SHARE, pool))
@@ -50,9 +52,17 @@ final class CurlTransfer {
 
     /// The outcome of a transfer that libcurl has ended with `code`.
     func outcome(_ code: CURLcode) -> HTTPTransport.Outcome {
+        let status = number(CURLINFO_RESPONSE_CODE)
+        let proxyStatus = status == 407 ? status : number(CURLINFO_HTTP_CONNECTCODE)
+        guard proxyStatus < 300 else {
+            return .failure(.unreachable("the proxy responded with status \(proxyStatus)"))
+        }
+        if needsOnlyStatus, headerBytes > 0, status >= 200 {
+            return .success(.init(status: status, body: []))
+        }
         if let excess { return .failure(excess) }
         guard code == CURLE_OK else { return .failure(failure(code)) }
-        return .success(.init(status: number(CURLINFO_RESPONSE_CODE), body: body))
+        return .success(.init(status: status, body: body))
     }
 
     // MARK: Options
@@ -115,6 +125,10 @@ final class CurlTransfer {
         switch settings.route {
         case .hostOfURL: break
         case .server(let origin): try set(CURLOPT_CONNECT_TO, lines: ["::" + origin.authority])
+        case .proxy(let url):
+            try set(CURLOPT_PROXY, text: url)
+            try set(CURLOPT_NOPROXY, text: "")
+            try set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1)
         case .unixSocket(let path):
             guard path.utf8.count <= Self.socketPathBytesMax else {
                 throw .unreachable("the path is longer than \(Self.socketPathBytesMax) bytes")
@@ -204,7 +218,7 @@ final class CurlTransfer {
 
     private func failure(_ code: CURLcode) -> HTTPFailure {
         switch code {
-        case CURLE_COULDNT_RESOLVE_HOST: .nameNotFound
+        case CURLE_COULDNT_RESOLVE_HOST, CURLE_COULDNT_RESOLVE_PROXY: .nameNotFound
         case CURLE_COULDNT_CONNECT: .unreachable(systemError ?? Self.text(code))
         case CURLE_OPERATION_TIMEDOUT: hasConnected ? .timedOut : .connectTimedOut
         case CURLE_PEER_FAILED_VERIFICATION: verificationFailure

@@ -29,6 +29,8 @@ package struct HTTPExchange: Sendable {
     let timeout: Duration
     /// A longer response body fails the request.
     let responseBytesMax: Int
+    /// If true, a body that is too long, too slow or cut off does not fail the request.
+    var needsOnlyStatus = false
 
     /// `body` is ignored for a GET request. A header replaces an earlier one of the same name.
     package init(
@@ -58,7 +60,7 @@ package struct HTTPExchange: Sendable {
     }
 
     /// RFC 9110, section 5.6.2.
-    private static func isTokenCharacter(_ byte: UInt8) -> Bool {
+    static func isTokenCharacter(_ byte: UInt8) -> Bool {
         byte > 0x20 && byte < 0x7F && !"\"(),/:;<=>?@[\\]{}".utf8.contains(byte)
     }
 }

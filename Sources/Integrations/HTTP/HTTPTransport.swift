@@ -7,8 +7,10 @@ import NIOCore
 /// The connections to one HTTP server, through the system's libcurl. Safe to use from any thread
 /// but a loop, whose CPU affinity its thread would inherit.
 ///
-/// It speaks HTTP/1.1, with or without TLS. It follows no redirects, uses no proxy and decompresses
-/// nothing. A transport has its own thread, connections and name lookups, so a server that hangs
+/// It speaks HTTP/1.1, with or without TLS. It follows no redirects, decompresses nothing and
+/// ignores the proxy variables of the environment.
+///
+/// A transport has its own thread, connections and name lookups, so a server that hangs
 /// delays no other. The thread starts with a request, and ends with the connections after
 /// `idleTime` without one.
 ///
@@ -34,6 +36,8 @@ package final class HTTPTransport: Sendable {
         case hostOfURL
         case server(HTTPOrigin)
         case unixSocket(path: String)
+        /// An HTTP proxy. Its URL may hold a user and a password.
+        case proxy(url: String)
     }
 
     /// What all exchanges of a transport have in common.

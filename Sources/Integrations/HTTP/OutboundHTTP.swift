@@ -4,7 +4,7 @@ import Synchronization
 
 /// The HTTP client for callbacks, key sets and webhooks. Safe to use from any task.
 ///
-/// It follows no redirects, uses no proxy and decompresses nothing. A request has one deadline,
+/// It follows no redirects and decompresses nothing. A request has one deadline,
 /// which covers the wait for a connection, connecting, sending and reading the whole response. A
 /// request is sent again if a reused connection ends before the first byte of the response.
 ///
@@ -19,6 +19,8 @@ package final class OutboundHTTP: Sendable {
         package var timeout: Duration
         /// A longer response body fails the request.
         package var responseBytesMax: Int
+        /// See `HTTPExchange.needsOnlyStatus`.
+        var needsOnlyStatus = false
 
         package init(
             url: String, headers: [(name: String, value: String)] = [], body: [UInt8]? = nil,
@@ -55,24 +57,21 @@ package final class OutboundHTTP: Sendable {
 
     private let settings: HTTPTransport.Settings
     private let requestsMax: Int
-    private let authoritiesOption: String
+    private let route: OutboundRoute
     private let transports = Guarded<[HTTPOrigin: HTTPTransport]>([:])
     private let inFlight = Atomic(0)
 
     /// `connectionsMax` applies to each server. Further requests wait for a connection, up to
-    /// `requestsMax` in all. `authorities` is a PEM file of CA certificates that replace the
-    /// system's, or empty. Errors name `authoritiesOption` as the place to set it.
-    package init(
-        connectionsMax: Int = 64, requestsMax: Int = 4_096, authorities: String = "",
-        authoritiesOption: String = "the option 'authorities'"
-    ) {
+    /// `requestsMax` in all.
+    init(_ route: OutboundRoute, connectionsMax: Int, requestsMax: Int = 4_096) {
         var settings = HTTPTransport.Settings()
         settings.connectionsMax = connectionsMax
         settings.reusesConnections = true
-        settings.trust = authorities.isEmpty ? .system : .file(authorities)
+        settings.trust = route.trust
+        if let proxy = route.proxy { settings.route = .proxy(url: proxy.url) }
         self.settings = settings
         self.requestsMax = requestsMax
-        self.authoritiesOption = authoritiesOption
+        self.route = route
         // Clients are created off the loops, which later start their tasks through this group.
         _ = BackgroundTasks.group
     }
@@ -82,13 +81,8 @@ package final class OutboundHTTP: Sendable {
         guard let parsed = parse(url), HTTPOrigin(parsed) != nil else {
             return "must be a URL that begins with http:// or https://"
         }
-        return parsed.user == nil ? nil : "must not contain a user name or password"
-    }
-
-    /// Returns why the file cannot be used as `authorities`, or nil if it can.
-    package static func problem(authorities path: String) -> String? {
-        if path.isEmpty || PEMText.hasCertificates((try? FileBytes.read(path)) ?? []) { return nil }
-        return "cannot be read as CA certificates in PEM format"
+        return parsed.user == nil
+            ? nil : "must not contain a user name or password (see the option basicAuthFile)"
     }
 
     package func send(_ request: Request) async throws(Failure) -> Response {
@@ -97,15 +91,17 @@ package final class OutboundHTTP: Sendable {
         guard let origin = Self.parse(request.url).flatMap(HTTPOrigin.init) else {
             throw .failed("the URL is not valid")
         }
-        let exchange = HTTPExchange(
-            request.body == nil ? .get : .post, url: request.url, headers: request.headers,
+        var exchange = HTTPExchange(
+            request.body == nil ? .get : .post, url: request.url,
+            headers: request.headers + route.headers.all(for: origin),
             body: request.body ?? [], timeout: request.timeout,
             responseBytesMax: request.responseBytesMax)
+        exchange.needsOnlyStatus = request.needsOnlyStatus
         return try await transport(to: origin).send(exchange)
             .mapError { failure($0, at: origin) }.get()
     }
 
-    private static func parse(_ url: String) -> URL? {
+    static func parse(_ url: String) -> URL? {
         URL(string: url, encodingInvalidCharacters: false)
     }
 
@@ -118,12 +114,13 @@ package final class OutboundHTTP: Sendable {
     }
 
     private func failure(_ cause: HTTPFailure, at origin: HTTPOrigin) -> Failure {
-        let start = "cannot connect to \(origin.authority): "
+        let proxy = route.proxy.map { " through the proxy \($0.origin.authority)" } ?? ""
+        let start = "cannot connect to \(origin.authority)\(proxy): "
         return switch cause {
         case .connectTimedOut: .unreachable(start + Failure.timedOut.description)
         case .timedOut: .timedOut
         case .nameNotFound: .unreachable(start + "name not found")
-        case .untrustedCertificate: .unreachable(start + "\(cause); see \(authoritiesOption)")
+        case .untrustedCertificate: .unreachable(start + "\(cause); see \(route.group).authorities")
         case .unreachable, .certificateForOtherName, .notTLS, .handshakeFailed:
             .unreachable(start + cause.description)
         case .invalid, .bodyTooLong, .broken: .failed(cause.description)

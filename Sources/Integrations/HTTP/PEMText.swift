@@ -4,15 +4,19 @@ import COpenSSL
 /// once and not at the first connection.
 package enum PEMText {
     /// Whether there is at least one certificate, and none is damaged.
-    package static func hasCertificates(_ bytes: [UInt8]) -> Bool {
-        reading(bytes) { input in
-            var count = 0
+    package static func hasCertificates(_ bytes: [UInt8]) -> Bool { certificateCount(bytes) > 0 }
+
+    /// Zero if a certificate is damaged.
+    static func certificateCount(_ bytes: [UInt8]) -> Int {
+        var count = 0
+        let isIntact = reading(bytes) { input in
             while let certificate = PEM_read_bio_X509(input, nil, noPassword, nil) {
                 X509_free(certificate)
                 count += 1
             }
-            return count > 0 && apus_tls_error_reason(ERR_peek_last_error()) == PEM_R_NO_START_LINE
+            return apus_tls_error_reason(ERR_peek_last_error()) == PEM_R_NO_START_LINE
         }
+        return isIntact ? count : 0
     }
 
     /// Whether there is a private key that needs no password.

@@ -3,8 +3,8 @@ import Policy
 
 /// The keys at `authentication.jwt.jwksURL`. Safe to use from any thread.
 ///
-/// The set is fetched at startup, at every `jwksRefresh`, and when a token needs a key that it does
-/// not have. At most one fetch runs at a time, and clients cannot cause more than one a second. If
+/// The set is fetched at startup, at every `jwksRefresh`, and when none of its keys verifies a
+/// token. At most one fetch runs at a time, and clients cannot cause more than one a second. If
 /// a fetch fails, the earlier keys stay in use until they are `ageMax` old.
 final class RemoteKeySet: Sendable {
     static let ageMax = Duration.seconds(86_400)
@@ -34,13 +34,13 @@ final class RemoteKeySet: Sendable {
     init(
         _ options: JWTConfiguration, after previous: RemoteKeySet?,
         _ environment: ExternalAccessLoader.Environment
-    ) {
+    ) throws(PolicyFileError) {
+        try ExternalAccessLoader.check(url: options.jwksURL, "authentication.jwt.jwksURL")
         self.options = options
         self.environment = environment
         source = TokenKey.source(of: Array(options.jwksURL.utf8))
         client = OutboundHTTP(
-            connectionsMax: 1, authorities: options.authorities,
-            authoritiesOption: "authentication.jwt.authorities")
+            try OutboundRoute(options.outbound, group: "authentication.jwt"), connectionsMax: 1)
         var first = State()
         if let previous, previous.source == source {
             (first.keys, first.fetchedAt) = previous.state.withLock { ($0.keys, $0.fetchedAt) }
@@ -55,10 +55,11 @@ final class RemoteKeySet: Sendable {
         }
     }
 
-    /// Returns the keys that fit a header. If there are none, waits for a fetch first.
-    func keys(for header: TokenHeader) async throws(AuthenticationRefusal) -> [TokenKey] {
-        let known = fitting(header)
-        guard known.isEmpty else { return known }
+    /// Waits for a fetch, and returns the keys that then fit the header, except those in `tried`.
+    func fetchKeys(for header: TokenHeader, except tried: [TokenKey])
+        async throws(AuthenticationRefusal) -> [TokenKey]
+    {
+        let start = environment.now()
         let waiting = state.withLock {
             $0.waiting += 1
             return $0.waiting
@@ -68,15 +69,23 @@ final class RemoteKeySet: Sendable {
             throw .serverBusy("too many logins are waiting for the key set")
         }
         await refresh()
-        let fetched = fitting(header)
-        if fetched.isEmpty, let problem = state.withLock({ $0.problem }) {
+        func untried() -> [TokenKey] {
+            fitting(header).filter { key in !tried.contains { $0.fingerprint == key.fingerprint } }
+        }
+        // A fetch that was already running may have read the set before the token's key was added.
+        let isStale = state.withLock { $0.problem == nil && $0.attemptedAt ?? start < start }
+        if isStale, untried().isEmpty { await refresh() }
+        let fetched = untried()
+        // If the token's key ID is known, a wrong signature is more likely than a new key.
+        let isKnown = header.kid != nil && tried.contains { $0.id == header.kid }
+        if fetched.isEmpty, !isKnown, let problem = state.withLock({ $0.problem }) {
             throw .unavailable("the key set cannot be fetched: \(problem)")
                 .naming(option: "authentication.jwt.jwksURL")
         }
         return fetched
     }
 
-    private func fitting(_ header: TokenHeader) -> [TokenKey] {
+    func fitting(_ header: TokenHeader) -> [TokenKey] {
         let (keys, fetchedAt) = state.withLock { ($0.keys, $0.fetchedAt) }
         guard let fetchedAt, environment.now() < fetchedAt + Self.ageMax else { return [] }
         return keys.filter { $0.fits(header) }

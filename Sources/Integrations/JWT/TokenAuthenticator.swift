@@ -2,9 +2,9 @@ import Base
 import Policy
 import Synchronization
 
-/// The method `jwt`: the password is a signed JSON Web Token, and the user name is ignored.
+/// The method `jwt`: the password, the user name or the Authentication Data is a JSON Web Token.
 ///
-/// A loop only looks at the password's shape. Parsing and verification run in a background task.
+/// A loop only looks at the token's shape. Parsing and verification run in a background task.
 final class TokenAuthenticator: Authenticator {
     /// The maximum number of tokens that are being verified. Further clients get Server busy.
     static let pendingMax = 16_384
@@ -31,15 +31,21 @@ final class TokenAuthenticator: Authenticator {
         wallTime = environment.wallTime
     }
 
+    var methods: [String] { options.methods.map(\.text) }
+
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        guard request.method == nil, let token = request.password, !token.isEmpty else {
+        if let method = request.method, !options.methods.contains(ExactName(method)) {
             return .notMine
         }
-        guard TokenHeader.resemblesToken(token) else {
-            return passesPasswordsOn
-                ? .notMine : Self.refused(.badUserOrPassword("the password is not a JWT"))
+        let (place, candidates) = candidates(request)
+        guard let token = candidates.first(where: TokenHeader.resemblesToken) else {
+            let hasPassword = request.password?.isEmpty == false
+            if request.method == nil, passesPasswordsOn || !hasPassword { return .notMine }
+            return Self.refused(
+                .badUserOrPassword("the \(place) is not a JWT").naming(
+                    option: "authentication.jwt.from"))
         }
         guard pending.add(1, ordering: .relaxed).newValue <= Self.pendingMax else {
             pending.subtract(1, ordering: .relaxed)
@@ -53,35 +59,45 @@ final class TokenAuthenticator: Authenticator {
         return nil
     }
 
+    /// The fields that may hold the token, and their name for the log.
+    private func candidates(_ request: AuthenticationRequest) -> (place: String, values: [[UInt8]])
+    {
+        let (password, username) = (request.password ?? [], Array((request.username ?? "").utf8))
+        let fields: (place: String, values: [[UInt8]]) =
+            switch options.from {
+            case .password: ("password", [password])
+            case .username: ("user name", [username])
+            case .either: ("password or user name", [password, username])
+            }
+        guard request.method != nil else { return fields }
+        return ("Authentication Data", request.data.isEmpty ? fields.values : [request.data])
+    }
+
     private func result(
         _ token: [UInt8], _ request: AuthenticationRequest
     ) async -> AuthenticationResult {
         do throws(AuthenticationRefusal) {
-            let (claims, source) = try await verify(token)
+            let source = try await signer(of: token).source
             let now = wallTime()
             return .accepted(
-                try claims.identity(options, now: now)
+                try TokenClaims(verified: token).identity(options, now: now)
                     .principal(source: source, subject: "the token", request, rule, now: now))
         } catch {
             return Self.refused(error)
         }
     }
 
-    private func verify(
-        _ token: [UInt8]
-    ) async throws(AuthenticationRefusal) -> (TokenClaims, source: UInt64) {
+    private func signer(of token: [UInt8]) async throws(AuthenticationRefusal) -> TokenKey {
         let header = try TokenHeader.parse(token)
-        let local = keys.filter { $0.fits(header) }
-        for key in local {
-            if let claims = await key.verify(token, header) { return (claims, key.source) }
-        }
+        let known = keys.filter { $0.fits(header) } + (keySet?.fitting(header) ?? [])
+        for key in known where await key.verifies(token, header) { return key }
+        // An issuer may replace a key without a key ID, or under the same one.
         let isAsymmetric = ["RS", "PS", "ES", "Ed"].contains(where: header.alg.hasPrefix)
-        let remote = isAsymmetric ? try await keySet?.keys(for: header) ?? [] : []
-        for key in remote {
-            if let claims = await key.verify(token, header) { return (claims, key.source) }
-        }
+        let fetched =
+            isAsymmetric ? try await keySet?.fetchKeys(for: header, except: known) ?? [] : []
+        for key in fetched where await key.verifies(token, header) { return key }
         throw .badUserOrPassword(
-            local.isEmpty && remote.isEmpty
+            known.isEmpty && fetched.isEmpty
                 ? "no key fits the token's \(header.summary)"
                 : "the token's signature is wrong, or its claims are not a JSON object")
     }

@@ -1,12 +1,10 @@
-import FoundationEssentials
 import Policy
 
 /// The fields of a token's header that select a key. Nothing in it is trusted: keys and URLs that
 /// a header offers (`jwk`, `jku`, `x5c`, `x5u`) are never read.
-struct TokenHeader: Decodable, Sendable {
+struct TokenHeader: Sendable {
     var alg: String
-    var kid: String?
-    var crit: [String]?
+    var kid: ExactName?
 
     private static let period = UInt8(ascii: ".")
 
@@ -17,20 +15,19 @@ struct TokenHeader: Decodable, Sendable {
     }
 
     static func parse(_ token: [UInt8]) throws(AuthenticationRefusal) -> TokenHeader {
-        var text = String(decoding: token.prefix { $0 != period }, as: UTF8.self)
-            .replacing("-", with: "+").replacing("_", with: "/")
-        text += String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
-        guard let json = Data(base64Encoded: text),
-            let header = try? JSONDecoder().decode(TokenHeader.self, from: json)
-        else { throw .badUserOrPassword("the token's header is malformed") }
-        guard header.crit == nil else {
+        let header = try TokenPart.header.parse(token)
+        let kid = header["kid"]?.nonNull
+        guard let alg = header["alg"]?.text, kid == nil || kid?.text != nil else {
+            throw .badUserOrPassword("the token's header is malformed")
+        }
+        guard header["crit"]?.nonNull == nil else {
             throw .badUserOrPassword("the token requires extensions (crit) that Apus does not have")
         }
-        return header
+        return TokenHeader(alg: alg, kid: kid?.text.map { ExactName($0) })
     }
 
     /// The algorithm and key ID for the log.
     var summary: String {
-        "algorithm '\(alg.prefix(16))'" + (kid.map { " and key ID '\($0.prefix(64))'" } ?? "")
+        "algorithm '\(alg.prefix(16))'" + (kid.map { " and key ID '\($0.text.prefix(64))'" } ?? "")
     }
 }

@@ -1,5 +1,6 @@
 import Base
 import JWTKit
+import Policy
 
 /// A key that verifies tokens. Its type fixes its algorithms, so a token cannot choose `none`, or
 /// have a public key used as an HMAC secret.
@@ -37,8 +38,17 @@ struct TokenKey: Sendable {
         }
     }
 
+    /// Leaves the claims to `TokenClaims`.
+    private struct UnreadPayload: JWTPayload {
+        init(from decoder: any Decoder) {}
+
+        func verify(using algorithm: some JWTAlgorithm) {}
+    }
+
     private let material: Material
-    private let id: String?
+    let id: ExactName?
+    /// Equal for equal material.
+    let fingerprint: UInt64
     let algorithms: [String]
     /// The `LoginGrant.source` of the clients that this key verifies.
     var source: UInt64
@@ -46,9 +56,10 @@ struct TokenKey: Sendable {
     /// `algorithm` narrows the algorithms of the key's type to one.
     init(_ material: Material, id: String? = nil, algorithm: String? = nil) {
         self.material = material
-        self.id = id
+        self.id = id.map { ExactName($0) }
         algorithms = material.algorithms.filter { algorithm == nil || $0 == algorithm }
-        source = Self.source(of: material.bytes)
+        fingerprint = Self.source(of: material.bytes)
+        source = fingerprint
     }
 
     static func source(of bytes: [UInt8]) -> UInt64 {
@@ -59,8 +70,8 @@ struct TokenKey: Sendable {
         algorithms.contains(header.alg) && (id == nil || header.kid == nil || id == header.kid)
     }
 
-    /// Returns the claims if this key signed the token. The key must fit the header.
-    func verify(_ token: [UInt8], _ header: TokenHeader) async -> TokenClaims? {
+    /// Whether this key signed the token. The key must fit the header.
+    func verifies(_ token: [UInt8], _ header: TokenHeader) async -> Bool {
         let digest: DigestAlgorithm =
             header.alg.hasSuffix("512") ? .sha512 : header.alg.hasSuffix("384") ? .sha384 : .sha256
         // A collection falls back to its default key for any header, so give it only this key.
@@ -75,6 +86,6 @@ struct TokenKey: Sendable {
         case .p521(let key): await keys.add(ecdsa: key)
         case .ed25519(let key): await keys.add(eddsa: key)
         }
-        return try? await keys.verify(token, as: TokenClaims.self)
+        return (try? await keys.verify(token, as: UnreadPayload.self)) != nil
     }
 }

@@ -46,6 +46,11 @@ enum WebKeySet {
         }
     }
 
+    /// Decodes a single JSON Web Key.
+    static func key(in json: [UInt8]) -> TokenKey? {
+        try? JSONDecoder().decode(Entry.self, from: Data(json)).key
+    }
+
     /// Returns nil if the bytes are not a key set of at most `keysMax` entries.
     static func keys(in json: [UInt8]) -> [TokenKey]? {
         guard let document = try? JSONDecoder().decode(Document.self, from: Data(json)),

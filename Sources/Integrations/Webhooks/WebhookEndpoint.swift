@@ -164,9 +164,10 @@ final class WebhookEndpoint: Sendable {
         let (settings, client) = state.withLock { ($0.settings, $0.client) }
         let seconds = environment.wallTime().milliseconds / 1_000
         let headers = settings.signer.headers(id: id, seconds: seconds, body: body)
-        let request = OutboundHTTP.Request(
+        var request = OutboundHTTP.Request(
             url: url, headers: headers + [("Content-Type", "application/json")], body: body,
             timeout: settings.options.timeout)
+        request.needsOnlyStatus = true
         do {
             let status = try await client.send(request).status
             if (200..<300).contains(status) { return .delivered }

@@ -5,6 +5,7 @@ package struct WebhookSettings: Sendable {
     package static let urlsMax = 32
 
     let options: WebhookConfiguration
+    let route: OutboundRoute
     let signer: WebhookSigner
     let tenants: Set<TenantName>
 
@@ -25,10 +26,7 @@ package struct WebhookSettings: Sendable {
                 path: "webhooks.urls", problem: "has more than \(Self.urlsMax) URLs",
                 remedy: "remove some")
         }
-        if let problem = OutboundHTTP.problem(authorities: options.authorities) {
-            throw PolicyFileError(
-                path: options.authorities, problem: problem, remedy: "check webhooks.authorities")
-        }
+        route = try OutboundRoute(options.outbound, group: "webhooks")
         let path = options.secretFile
         signer =
             path.isEmpty ? WebhookSigner() : try WebhookSigner(PolicyFiles.bytes(path), path: path)

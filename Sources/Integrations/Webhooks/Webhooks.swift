@@ -37,9 +37,7 @@ package final class Webhooks: Sendable {
             var old = endpoints
             endpoints = [:]
             for url in options.urls {
-                let client = OutboundHTTP(
-                    connectionsMax: 1, authorities: options.authorities,
-                    authoritiesOption: "webhooks.authorities")
+                let client = OutboundHTTP(settings.route, connectionsMax: 1)
                 let kept = old.removeValue(forKey: url)
                 kept?.update(settings, client)
                 endpoints[url] = kept ?? WebhookEndpoint(url: url, settings, client, environment)

@@ -5,8 +5,10 @@ import http.server
 import json
 import ssl
 import threading
+import urllib.parse
 
-Request = collections.namedtuple("Request", "path headers json")
+# `form` has the fields of a posted form, or else those of the query.
+Request = collections.namedtuple("Request", "path headers json form")
 
 
 class MockServer(http.server.ThreadingHTTPServer):
@@ -43,7 +45,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        request = Request(self.path, self.headers, json.loads(body) if body else None)
+        is_form = self.headers["Content-Type"] == "application/x-www-form-urlencoded"
+        form = dict(urllib.parse.parse_qsl(body.decode() if is_form else self.path.partition("?")[2], True))
+        request = Request(self.path, self.headers, json.loads(body) if body and not is_form else None, form)
         self.server.requests.append(request)
         response = self.server.respond(request)
         if response is None:

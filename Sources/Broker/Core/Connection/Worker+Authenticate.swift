@@ -129,7 +129,7 @@ extension Worker {
     }
 
     /// Completes a re-authentication. The user must be the same: a different user cannot take over
-    /// the connection.
+    /// the connection. The rules and the expiry of a new token replace those of the old one.
     private func reauthenticated(
         _ principal: Principal, _ data: [UInt8], _ session: SessionHandle
     ) {
@@ -140,6 +140,18 @@ extension Worker {
                 session, .notAuthorized,
                 .disconnect(.reAuthFailed(reason: "the user or tenant changed")))
             return
+        }
+        if principal.login?.grant != nil {
+            guard loadPermissions(ClientIdentity(principal, session), session) else {
+                return disconnectUnauthorized(session)
+            }
+            let tenant = tenants.nameBytes(of: session.pointee.tenant)
+            if session.pointee.access?.mustCheckDeliveries(to: session, tenant: tenant, filters)
+                == true
+            {
+                session.pointee.flags.insert(.checksDelivery)
+            }
+            armLoginExpiry(session)
         }
         var packet = AuthPacket(reasonCode: .success)
         packet.authenticationMethod = session.pointee.cold?.authenticationMethod

@@ -26,7 +26,18 @@ enum ExternalAccessRules {
                 options.http.url.isEmpty,
                 "authentication.order: add 'http'; otherwise authentication.http is never used")
         }
-        return problems
+        return problems + formatProblems("authentication.http", options.http)
+            + formatProblems("authorisation.http", configuration.authorisation.http)
+    }
+
+    private static func formatProblems(
+        _ group: String, _ options: CallbackConfiguration
+    ) -> [(option: String, problem: String)] {
+        guard options.format == .apus,
+            options.effectiveEncoding != .json || !options.parameters.isEmpty
+        else { return [] }
+        let option = group + (options.parameters.isEmpty ? ".encoding" : ".parameters")
+        return [(option, "\(option): does not apply to the format 'apus'; set \(group).format")]
     }
 
     /// Warnings about options that are valid but probably unsafe.

@@ -1,7 +1,7 @@
 /// Renders the options as text: the effective configuration, and the reference page.
 package enum ConfigurationPages {
     /// Returns the output of `--print-config`: YAML that is a valid configuration file, annotated
-    /// with the origin of each value.
+    /// with the origin of each value. The parts of values that may be secrets are hidden.
     package static func render(_ outcome: ConfigurationDecoder.Outcome) -> String {
         let configuration = outcome.configuration
         var lines: [String] = []
@@ -16,7 +16,7 @@ package enum ConfigurationPages {
             let indent = String(repeating: "  ", count: groups.count)
             lines.append(
                 line(
-                    indent + (parts.last ?? ""), row.read(configuration),
+                    indent + (parts.last ?? ""), row.shown(configuration),
                     outcome.origins[row.name]))
         }
         lines.append("listeners:")
@@ -99,6 +99,12 @@ package enum ConfigurationPages {
             units `KiB`, `MiB`, `GiB`, `KB`, `MB` and `GB`. Durations take `ms`, `s`, `m`, `h` and
             `d`. Options marked "reload" take effect on SIGHUP; the others need a restart. Paths are
             relative to the working directory.
+
+            In a variable, a tenant's name keeps its case (`APUS_TENANTS__Acme__MaximumQoS`), unless
+            it has capitals only, which stand for lowercase.
+
+            `apus serve --print-config` prints the effective options. It shows only the scheme, host
+            and port of a URL, and `<hidden>` in place of the rest.
 
             An empty value is an error, so that an unset template variable cannot disable anything.
             To unset an option that an earlier source sets, write `""` including the quotes, or `[]`

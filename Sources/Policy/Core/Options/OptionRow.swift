@@ -20,6 +20,40 @@ package struct OptionRow<Root>: Sendable {
     package let read: @Sendable (Root) -> OptionLeaf
     /// Parses and stores a value. Returns an error message if the value is invalid.
     package let write: @Sendable (inout Root, OptionLeaf) -> String?
+    /// Removes the secrets from a value, or from an item of a list, before it is printed.
+    var conceal: @Sendable (String) -> String = { $0 }
+
+    /// The value as it may be printed.
+    func shown(_ root: Root) -> OptionLeaf {
+        switch read(root) {
+        case .scalar(let text): .scalar(conceal(text))
+        case .list(let items): .list(items.map(conceal))
+        }
+    }
+
+    /// This option with secrets in its value. Its errors do not quote the value.
+    func concealed(by conceal: @escaping @Sendable (String) -> String) -> OptionRow {
+        OptionRow(
+            name: name, valid: valid, change: change, reason: reason, read: read,
+            write: { root, leaf in
+                if leaf.text.contains(String.hiddenMark) {
+                    return "replace \(String.hiddenMark) with the text that was not printed"
+                }
+                return write(&root, leaf).map { _ in "must be \(valid)" }
+            }, conceal: conceal)
+    }
+
+    var holdingURLs: OptionRow { concealed(by: \.withoutURLSecrets) }
+
+    /// This option as a member of `group`, whose values are at `path`.
+    func nested<Outer>(
+        in group: String, _ path: WritableKeyPath<Outer, Root> & Sendable
+    ) -> OptionRow<Outer> {
+        OptionRow<Outer>(
+            name: group.isEmpty ? name : "\(group).\(name)", valid: valid, change: change,
+            reason: reason, read: { read($0[keyPath: path]) },
+            write: { write(&$0[keyPath: path], $1) }, conceal: conceal)
+    }
 }
 
 /// Constructors for each type of option. Each one parses, prints and range-checks its type.
@@ -35,7 +69,8 @@ extension OptionRow {
             read: { .scalar(read($0)) },
             write: { root, leaf in
                 guard case .scalar(let text) = leaf else { return "must be \(valid), not a list" }
-                return write(&root, text) ? nil : "'\(text)' is not allowed; must be \(valid)"
+                if write(&root, text) { return nil }
+                return "'\(text.shownAsOptionValue)' is not allowed; must be \(valid)"
             })
     }
 
@@ -185,7 +220,8 @@ extension OptionRow {
                 var items: [Item] = []
                 for text in leaf.items {
                     guard let item = parse(text) else {
-                        return "'\(text)' is not allowed; must be a list of \(valid)"
+                        let shown = text.shownAsOptionValue
+                        return "'\(shown)' is not allowed; must be a list of \(valid)"
                     }
                     items.append(item)
                 }

@@ -11,8 +11,22 @@ package enum OptionOrigin: Equatable, Sendable {
         case .builtIn: "default"
         case .file(let path, let line): "\(path):\(line)"
         case .environment(let name): "environment variable \(name)"
-        case .commandLine(let argument): "--set \(argument)"
+        case .commandLine(let argument): "--set \(Self.withoutSecrets(argument))"
         }
+    }
+
+    /// Goes by the name and not by the table of options, so that it also covers unknown options.
+    private static func withoutSecrets(_ argument: String) -> String {
+        guard let (name, value) = argument.cut(at: "="), !name.contains("://") else {
+            return argument.shownAsOptionValue
+        }
+        let endings = [
+            "url", "proxy", "parameter", "header", "secret", "token", "password", "auth",
+        ]
+        let isSecret = name.lowercased().split(separator: ".").contains { part in
+            endings.contains { part.hasSuffix($0) || part.hasSuffix($0 + "s") }
+        }
+        return "\(name)=\(isSecret ? value.withoutURLSecrets : value.shownAsOptionValue)"
     }
 }
 

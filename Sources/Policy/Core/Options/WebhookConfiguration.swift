@@ -5,7 +5,7 @@ package struct WebhookConfiguration: Equatable, Sendable {
     /// Empty for all tenants.
     package var tenants: [TenantName] = []
     package var secretFile = ""
-    package var authorities = ""
+    package var outbound = OutboundConfiguration()
     package var batchSize = 1_000
     package var batchDelay = Duration.milliseconds(100)
     package var timeout = Duration.seconds(10)
@@ -14,12 +14,16 @@ package struct WebhookConfiguration: Equatable, Sendable {
 
     package init() {}
 
-    static let rows: [OptionRow<Configuration>] = [
-        .list(
+    static let rows: [OptionRow<Configuration>] =
+        ownRows + OutboundConfiguration.rows.map { $0.nested(in: "webhooks", \.webhooks.outbound) }
+
+    private static let ownRows: [OptionRow<Configuration>] = [
+        OptionRow.list(
             "webhooks.urls", \.webhooks.urls, "URLs that begin with http:// or https://", .reload,
             "Where events are posted. Each URL gets every event and has its own queue.",
             print: { $0 },
-            parse: { $0.hasPrefix("http://") || $0.hasPrefix("https://") ? $0 : nil }),
+            parse: { $0.hasPrefix("http://") || $0.hasPrefix("https://") ? $0 : nil }
+        ).holdingURLs,
         .list(
             "webhooks.events", \.webhooks.events,
             PlatformEventType.allCases.map(\.rawValue).joined(separator: ", "), .reload,
@@ -33,9 +37,6 @@ package struct WebhookConfiguration: Equatable, Sendable {
             "webhooks.secretFile", \.webhooks.secretFile, "a path", .reload,
             "File with the secrets that sign requests, one per line. Without it, requests are "
                 + "not signed."),
-        .text(
-            "webhooks.authorities", \.webhooks.authorities, "a path", .reload,
-            "CA certificates in PEM format that replace the system's for https URLs."),
         .integer(
             "webhooks.batchSize", \.webhooks.batchSize, 1...100_000, .reload,
             "Maximum number of events in one request."),

@@ -3,8 +3,9 @@ import Policy
 
 /// The identity that a token or an authentication callback states, before it is validated.
 struct ExternalIdentity: Sendable {
-    var user: String
-    var tenant: String?
+    /// Nil if a callback accepts the user that the client claims to be.
+    var user: String?
+    var tenant: StatedTenant
     var rules: [String]?
     /// Seconds since 1970.
     var expiry: Double?
@@ -19,13 +20,9 @@ struct ExternalIdentity: Sendable {
             let seconds = (now.milliseconds - end.milliseconds) / 1_000
             throw .badUserOrPassword("\(subject) expired \(seconds) s ago")
         }
+        let user = user ?? rule.principal(request.username ?? "", request).user
         guard !user.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) else {
             throw .notAuthorized("the user name in \(subject) has control characters")
-        }
-        let name = tenant.flatMap { TenantName($0) }
-        guard tenant == nil || name != nil else {
-            throw .notAuthorized(
-                "the tenant in \(subject) is not 1 to 64 letters, digits, '-', '_' and '.'")
         }
         let grant: LoginGrant
         do {
@@ -34,9 +31,6 @@ struct ExternalIdentity: Sendable {
         } catch {
             throw .notAuthorized(error.description)
         }
-        guard let principal = grant.principal(user: user, tenant: name, request, rule) else {
-            throw .notAuthorized("\(subject) and the client certificate name different tenants")
-        }
-        return principal
+        return try grant.principal(user: user, stated: tenant, request, rule)
     }
 }
