@@ -121,9 +121,10 @@ package struct AccessRule: Equatable, Sendable {
     /// This subscribe rule, adapted for checking deliveries. A client that may subscribe with a
     /// given QoS may also receive messages with any lower QoS.
     var forDeliveries: AccessRule {
-        guard isAllowing else { return self }
         var rule = self
-        rule.qosMask |= qosMask >> 1 | qosMask >> 2
+        // `retain=` restricts only publishes.
+        rule.retain = nil
+        if isAllowing { rule.qosMask |= qosMask >> 1 | qosMask >> 2 }
         return rule
     }
 
