@@ -14,9 +14,12 @@ from mock_server import MockServer
 SECRET = "0123456789abcdef" * 4
 MISSING = object()
 WRONG_TYPES = [7, True, {"a": "b"}, [7]]
-BAD_TENANTS = ["", " ", "North Water Ltd", "a/b", "\u212a", "x" * 65, ["acme", "other"], *WRONG_TYPES]
-BAD_USERS = ["", "a\nb", ["ann", "bob"], True, {"a": "b"}]
-BAD_RULES = ["", [], [""], ["alow subscribe #"], ["allow subscribe a\ndefault allow"], *WRONG_TYPES]
+GOOD = {"user": "ann", "tenant": "acme", "rules": ["allow subscribe own"]}
+BAD = {
+    "tenant": [MISSING, None, "", " ", "North Water Ltd", "a/b", "\u212a", "x" * 65, ["acme", "other"], *WRONG_TYPES],
+    "user": [MISSING, None, "", "a\nb", ["ann", "bob"], True, {"a": "b"}],
+    "rules": [MISSING, None, "", [], [""], ["alow subscribe #"], ["allow subscribe a\ndefault allow"], *WRONG_TYPES],
+}
 MAP = {"North Water Ltd": "north", "Acme, Inc.": "acme"}
 
 
@@ -143,22 +146,18 @@ class FailClosedTests(harness.ClusterTest):
             self.expect(tenant, user=user, password="pw")
 
     def test_token_claims(self):
-        good = {"user": "ann", "tenant": "acme", "rules": ["allow subscribe own"]}
-        rows = {"user": BAD_USERS, "tenant": BAD_TENANTS, "rules": BAD_RULES}
-        rows = {name: [MISSING, None, *values] for name, values in rows.items()}
         for prefix, wrap in (("", dict), ("app.", lambda claims: {"sub": "x", "app": claims})):
-            names = {f"{name}Claim": prefix + name for name in good}
+            names = {f"{name}Claim": prefix + name for name in GOOD}
             self.configure(["jwt", "anonymous"], jwt={"secretFile": self.secret} | names)
-            self.expect_table(good, rows, lambda claims, wrap=wrap: {"user": "jwt", "password": token(wrap(claims))})
+            self.expect_table(GOOD, BAD, lambda claims, wrap=wrap: {"user": "jwt", "password": token(wrap(claims))})
 
     def test_unusable_callback_answers(self):
         server = MockServer(lambda request: (200, json.loads(request.json["password"])))
         self.addCleanup(server.close)
-        self.configure(["http", "anonymous"], {"required": True}, http={"url": server.url})
+        fields = {f"{name}Field": name for name in GOOD}
+        self.configure(["http", "anonymous"], http={"url": server.url} | fields)
         self.expect_table(
-            {"result": "allow", "user": "ann", "tenant": "acme", "rules": ["allow subscribe own"]},
-            {"result": [MISSING, None, "", "maybe", *WRONG_TYPES], "user": BAD_USERS,
-             "tenant": [MISSING, None, *BAD_TENANTS], "rules": BAD_RULES},
+            GOOD | {"result": "allow"}, BAD | {"result": [MISSING, None, "", "maybe", *WRONG_TYPES]},
             lambda answer: {"user": "ann", "password": json.dumps(answer)})
 
     def test_unusable_options_stop_the_start(self):

@@ -124,17 +124,12 @@ package final class NodeAssembly {
 
     private func reloadCertificates(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent
     {
-        let subject = "certificates"
         do {
             try certificates.reload(configuration.listeners)
         } catch {
-            return report(.reloadFailed(subject: subject, reason: "\(error)"))
+            return report(.reloadFailed(subject: Self.certificateSubject, reason: "\(error)"))
         }
-        node.recheckCertificates()
-        for warning in certificates.warnings { environment.log(.warning, warning) }
-        let result = report(.reloaded(subject: subject))
-        reportExpiringCertificates()
-        return result
+        return applyCertificates(node)
     }
 
     private func reloadAccess(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent {

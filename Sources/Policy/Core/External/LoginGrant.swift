@@ -56,22 +56,6 @@ package final class LoginGrant: Equatable, Sendable {
             prefixNamesTenant: rule.fromUsername, tenantValue: value)
         return principal
     }
-
-    /// Returns the principal of a client with this grant. `user` is never split at a slash.
-    /// Returns nil if `tenant` contradicts the client's certificate.
-    package func principal(
-        user: String, tenant: TenantName?, _ request: AuthenticationRequest, _ rule: TenantRule
-    ) -> Principal? {
-        var rule = rule
-        rule.fromUsername = false
-        var request = request
-        request.listenerTenant = tenant ?? request.listenerTenant
-        var principal = rule.principal(user, request)
-        guard tenant == nil || principal.tenant == tenant else { return nil }
-        let name = principal.tenant == .standard ? user : "\(principal.tenant.text)/\(user)"
-        principal.login = Login(name: name, method: .external(self))
-        return principal
-    }
 }
 
 extension Login {

@@ -47,14 +47,13 @@ package enum AccessSummary {
         let order = authentication.order
         let isPublic = !listener.address.isLocal || listener.proxyProtocol
         if order.contains(.anonymous), authentication.anonymous == .everywhere {
-            guard isPublic, !listener.kind.usesTLS || listener.clientCertificate != .required
-            else { return nil }
+            guard isPublic, listener.certificateDemand != .required else { return nil }
             return "anyone who reaches listener \(listener.name) may connect without a password "
                 + "(authentication.anonymous: everywhere)"
         }
         if order.contains(.jwt) || order.contains(.http) { return nil }
         if order.contains(.store) { return nil }
-        let asksCertificate = listener.kind.usesTLS && listener.clientCertificate != .none
+        let asksCertificate = listener.certificateDemand != .none
         if order.contains(.password) || (order.contains(.certificate) && asksCertificate)
             || (order.contains(.anonymous) && !isPublic)
         {

@@ -350,7 +350,9 @@ extension ConfigurationDecoder {
         checkTenants(configuration.tenancy)
         outcome.warnings += TenancyWarnings.all(configuration, outcome.origins)
         checkKeys(configuration)
-        for (option, problem) in ClusterRules.problems(configuration) {
+        let problems =
+            ClusterRules.problems(configuration) + ProxyCertificateRules.problems(configuration)
+        for (option, problem) in problems {
             fail(origin(option), problem)
         }
     }
