@@ -78,6 +78,7 @@ var targets: [Target] = [
     cShim("CLinux", links: ["uring"]),
     cShim("COpenSSL", links: ["ssl", "crypto"]),
     cShim("CArgon2", links: ["argon2"]),
+    cShim("CCrypt", links: ["crypt"]),
     cShim("CRocksDB", links: ["rocksdb"]),
     cShim("CMallocCount"),
     cShim("CResources"),
@@ -92,7 +93,7 @@ var targets: [Target] = [
     module("Dist", ["Base", "MQTT", "KV"]),
     module("Inbox", ["Base", "MQTT", "KV"]),
     module("Retain", ["Base", "MQTT", "KV"]),
-    module("Policy", ["Base", "MQTT", "KV"]),
+    module("Policy", ["Base", "MQTT", "KV", "CCrypt"]),
     module(
         "Broker",
         [

@@ -48,6 +48,8 @@ enum OperatorFileFuzzing {
             "\u{FEFF} d:$7$101$\(short)==$\(long)== \n", "é:$pbkdf2-sha512$i=9$\(short)$\(long)\n",
             "f:$argon2id$v=19$m=47104,t=1,p=1$\(short)$\(key)\n",
             "g:$scram-sha-256$4096$\(short)$\(key)$\(key)\n",
+            "h:$secret-sha256$\(key)\ni:$salted$sha256$prefix$\(short)$\(key)\n",
+            "j:$2b$10$\(short)\(key.prefix(31))\n",
         ]
     }()
     private static let keys = [

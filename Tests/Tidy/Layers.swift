@@ -24,7 +24,7 @@ enum Layers {
         Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV", "Cluster"]),
         Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
         Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV", "CCrypt"]),
         Row(
             module: "Broker", layer: 7,
             imports: [
@@ -56,6 +56,7 @@ enum Layers {
 
     static let shims: Set<String> = [
         "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources", "CCurl", "CYAML",
+        "CCrypt",
     ]
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers

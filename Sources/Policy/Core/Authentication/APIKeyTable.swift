@@ -57,7 +57,7 @@ package struct APIKeyTable: Equatable, Sendable {
         let parts = line.text.split(separator: ":", omittingEmptySubsequences: false)
             .map { String($0).trimmed }
         guard (3...5).contains(parts.count), isName(parts[0][...]), parts[1] == "sha256",
-            let digest = bytes(hex: parts[2][...])
+            let digest = parts[2].hexDecoded, digest.count == 32
         else { throw line.error("is not of the form NAME:sha256:DIGEST[:ROLE[:TENANT]]", remedy) }
         guard let role = parts.count > 3 ? APIRole(rawValue: parts[3]) : .admin else {
             throw line.error("has an unknown role", "use viewer, operator or admin")
@@ -95,18 +95,4 @@ package struct APIKeyTable: Equatable, Sendable {
     }
 
     private static func isName(_ name: Substring) -> Bool { TenantName(name) != nil }
-
-    private static func bytes(hex: Substring) -> [UInt8]? {
-        let digits = Array(hex.utf8)
-        guard digits.count == 64 else { return nil }
-        var bytes: [UInt8] = []
-        for index in stride(from: 0, to: digits.count, by: 2) {
-            let pair = String(decoding: digits[index..<index + 2], as: UTF8.self)
-            guard pair.allSatisfy(\.isHexDigit), let byte = UInt8(pair, radix: 16) else {
-                return nil
-            }
-            bytes.append(byte)
-        }
-        return bytes
-    }
 }

@@ -9,6 +9,9 @@ import Base
 ///   $7$101$salt$hash                          mosquitto (PBKDF2-HMAC-SHA512; padded base64)
 ///   $6$salt$hash                              mosquitto 1.x (one round of SHA-512)
 ///   $argon2id$v=19$m=47104,t=1,p=1$salt$hash  mosquitto 2.1, the argon2 program (RFC 9106)
+///   $2b$10$saltAndHash                        bcrypt; also $2a$ and $2y$
+///   $salted$sha256$suffix$salt$hash           imported from EMQX (one round of SHA)
+///   $secret-sha256$hash                       a random `DeviceSecret`
 /// ```
 package enum PasswordEntry: Equatable, Sendable {
     case scrypt(logCost: Int, blockSize: Int, parallelism: Int, salt: [UInt8], hash: [UInt8])
@@ -17,6 +20,9 @@ package enum PasswordEntry: Equatable, Sendable {
     case mosquitto(iterations: Int, salt: [UInt8], hash: [UInt8])
     case sha512(salt: [UInt8], hash: [UInt8])
     case argon2id(memoryKiB: UInt32, passes: UInt32, lanes: UInt32, salt: [UInt8], hash: [UInt8])
+    case bcrypt(BcryptHash)
+    case salted(SaltedDigest)
+    case secret(hash: [UInt8])
 
     /// The hash algorithm for a new entry.
     package enum Algorithm: String, CaseIterable, Sendable {
@@ -28,7 +34,10 @@ package enum PasswordEntry: Equatable, Sendable {
     /// The scrypt cost: each guess takes 16 MiB and about 30 ms (RFC 7914, and the usual advice for
     /// interactive logins).
     static let logCost = 14
-    static let saltCount = 16
+    package static let saltCount = 16
+    /// The longest password that a CONNECT packet can carry.
+    package static let passwordBytesMax = 65_535
+    private static let secretPrefix = "$secret-sha256$"
     static let pbkdf2Iterations = 210_000
     /// The minimum that RFC 7677 allows, and the value that most clients expect.
     static let scramIterations = 4_096
@@ -66,7 +75,7 @@ package enum PasswordEntry: Equatable, Sendable {
     }
 
     /// Returns whether the password is correct. Deliberately slow, so never call it on an event
-    /// loop.
+    /// loop, except for a `secret`.
     package func verify(_ password: [UInt8]) -> Bool {
         switch self {
         case .scrypt(let logCost, let blockSize, let parallelism, let salt, let hash):
@@ -90,25 +99,33 @@ package enum PasswordEntry: Equatable, Sendable {
                 password: password, salt: salt, memoryKiB: memoryKiB, passes: passes, lanes: lanes,
                 count: hash.count)
             return derived.map { ConstantTime.equals($0, hash) } ?? false
+        case .bcrypt(let hash): return hash.verify(password)
+        case .salted(let digest): return digest.verify(password)
+        case .secret(let hash): return ConstantTime.equals(Digest.sha256(password), hash)
         }
     }
 
     /// Whether the hash is so fast that a stolen file gives little protection.
     package var isWeak: Bool {
         switch self {
-        case .sha512: true
+        case .sha512, .salted: true
         case .pbkdf2(let iterations, _, _), .mosquitto(let iterations, _, _):
             iterations < Self.pbkdf2IterationsSafe
-        case .scrypt, .scram, .argon2id: false
+        case .scrypt, .scram, .argon2id, .bcrypt, .secret: false
         }
     }
 
     /// The first bytes of the hash, which change with the password and with the salt.
-    package var fingerprint: UInt64 {
+    package var fingerprint: UInt64 { digest.prefix(8).reduce(0) { $0 << 8 | UInt64($1) } }
+
+    private var digest: [UInt8] {
         switch self {
         case .scrypt(_, _, _, _, let hash), .pbkdf2(_, _, let hash), .scram(_, _, let hash, _),
-            .mosquitto(_, _, let hash), .sha512(_, let hash), .argon2id(_, _, _, _, let hash):
-            hash.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+            .mosquitto(_, _, let hash), .sha512(_, let hash), .argon2id(_, _, _, _, let hash),
+            .secret(let hash):
+            hash
+        case .bcrypt(let hash): hash.digest
+        case .salted(let digest): digest.hash
         }
     }
 }
@@ -131,11 +148,24 @@ extension PasswordEntry {
         case .argon2id(let memoryKiB, let passes, let lanes, let salt, let hash):
             "$argon2id$v=19$m=\(memoryKiB),t=\(passes),p=\(lanes)$" + Self.base64(salt) + "$"
                 + Self.base64(hash)
+        case .bcrypt(let hash): hash.text
+        case .salted(let digest):
+            "$salted$\(digest.function.rawValue)$\(digest.position.rawValue)$"
+                + Self.base64(digest.salt) + "$" + Self.base64(digest.hash)
+        case .secret(let hash): Self.secretPrefix + Self.base64(hash)
         }
     }
 
     /// Parses an entry. Returns nil if the format is unknown or a parameter is out of range.
     package init?(text: String) {
+        // Each login of a stored user parses its entry. Splitting the text would cost more than
+        // verifying a secret.
+        if text.utf8.starts(with: Self.secretPrefix.utf8) {
+            let encoded = Array(text.utf8.dropFirst(Self.secretPrefix.utf8.count))
+            guard let hash = Self.bytes(utf8: encoded), hash.count == 32 else { return nil }
+            self = .secret(hash: hash)
+            return
+        }
         let parts = text.split(separator: "$", omittingEmptySubsequences: false).map(String.init)
         guard parts.count >= 4, parts[0].isEmpty else { return nil }
         switch (parts[1], parts.count) {
@@ -144,8 +174,20 @@ extension PasswordEntry {
         case ("scram-sha-256", 6): self.init(scram: parts)
         case ("6", 4): self.init(sha512: parts)
         case ("argon2id", 6): self.init(argon2id: parts)
-        default: return nil
+        case ("salted", 6): self.init(salted: parts)
+        default:
+            guard let hash = BcryptHash(text: text) else { return nil }
+            self = .bcrypt(hash)
         }
+    }
+
+    private init?(salted parts: [String]) {
+        guard let function = SaltedDigest.Function(rawValue: parts[2]),
+            let position = SaltedDigest.SaltPosition(rawValue: parts[3]),
+            let salt = Self.bytes(parts[4]), let hash = Self.bytes(parts[5]),
+            let digest = SaltedDigest(function, position, salt: salt, hash: hash)
+        else { return nil }
+        self = .salted(digest)
     }
 
     private init?(sha512 parts: [String]) {
@@ -220,8 +262,10 @@ extension PasswordEntry {
     }
 
     /// Decodes base64, with or without padding.
-    private static func bytes(_ text: String) -> [UInt8]? {
-        var text = Array(text.utf8)
+    private static func bytes(_ text: String) -> [UInt8]? { bytes(utf8: Array(text.utf8)) }
+
+    private static func bytes(utf8: [UInt8]) -> [UInt8]? {
+        var text = utf8
         while text.count % 4 != 0 { text.append(UInt8(ascii: "=")) }
         return Base64.decode(text)
     }

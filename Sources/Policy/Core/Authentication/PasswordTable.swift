@@ -8,7 +8,7 @@ package struct PasswordTable: Equatable, Sendable {
     /// The maximum number of users in one file.
     package static let usersMax = 1_000_000
 
-    package private(set) var entries: [String: PasswordEntry] = [:]
+    package private(set) var entries: [ExactName: PasswordEntry] = [:]
     package private(set) var warnings = FileWarnings()
     /// The tenants that the login names begin with.
     private(set) var tenants: Set<TenantName> = []
@@ -17,21 +17,21 @@ package struct PasswordTable: Equatable, Sendable {
 
     package init() {}
 
-    /// Parses a whole file. `path` is used in error messages.
-    package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
+    /// Parses a whole file. `path` is used in error messages, and `remedy` in those about a
+    /// malformed line.
+    package init(_ text: [UInt8], path: String, remedy: String? = nil) throws(PolicyFileError) {
+        let remedy = remedy ?? "run: apus passwd \(path) USER"
         var weak: [(line: TextLine, user: String)] = []
         for line in try TextFile.entries(text, path: path) {
-            let (user, entry) = try Self.parse(line)
+            let (user, entry) = try Self.parse(line, remedy: remedy)
             guard entries.count < Self.usersMax else {
                 throw line.error("exceeds the limit of \(Self.usersMax) users", "remove users")
             }
-            guard entries.updateValue(entry, forKey: user) == nil else {
+            guard entries.updateValue(entry, forKey: ExactName(user)) == nil else {
                 throw line.error("is a second entry for \(user.excerpt)", "remove one of the two")
             }
             ordered.append(entry)
-            if let slash = user.firstIndex(of: "/"), let tenant = TenantName(user[..<slash]) {
-                tenants.insert(tenant)
-            }
+            if let tenant = TenantName.split(user)?.tenant { tenants.insert(tenant) }
             if entry.isWeak { weak.append((line, user)) }
         }
         if let (line, user) = weak.first {
@@ -49,11 +49,11 @@ package struct PasswordTable: Equatable, Sendable {
         }
     }
 
-    /// Error messages never repeat the text after the colon, which may be a password.
+    /// Error messages never repeat the text after the colon, which may be a password. Without a
+    /// hash after it, the colon may itself be part of a password.
     private static func parse(
-        _ line: TextLine
+        _ line: TextLine, remedy: String
     ) throws(PolicyFileError) -> (user: String, entry: PasswordEntry) {
-        let remedy = "run: apus passwd \(line.path) USER"
         guard let (head, tail) = line.text.cut(at: ":"), !head.isEmpty else {
             throw line.error("has no 'user:' before the password", remedy)
         }
@@ -63,7 +63,7 @@ package struct PasswordTable: Equatable, Sendable {
         throw line.error(
             hash.hasPrefix("$")
                 ? "\(user.excerpt) has a hash of an unknown form or with parameters out of range"
-                : "\(user.excerpt) has no hashed password", remedy)
+                : "has no hashed password", remedy)
     }
 
     /// The entry to verify in place of an unknown user's, so that the response time does not show
@@ -90,7 +90,7 @@ package struct PasswordTable: Equatable, Sendable {
     /// valid.
     package static func problem(withUser user: String) -> String? {
         if user.isEmpty { return "a user name cannot be empty" }
-        if user.hasPrefix("#") { return "a user name cannot begin with '#'" }
+        if user.utf8.first == UInt8(ascii: "#") { return "a user name cannot begin with '#'" }
         if user.utf8.count > 1_024 { return "a user name cannot be longer than 1024 bytes" }
         if user != user.trimmed { return "a user name cannot begin or end with a space" }
         if user.unicodeScalars.contains(where: { $0 == ":" || $0 == "\t" || $0.isInvisible }) {

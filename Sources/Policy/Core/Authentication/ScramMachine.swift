@@ -109,19 +109,18 @@ package struct ScramMachine: Sendable {
 
     /// Decodes a user name, in which `=2C` stands for a comma and `=3D` for an equals sign.
     private static func userName(_ text: [UInt8]) -> String? {
-        guard let text = String(validating: text, as: UTF8.self), !text.isEmpty else { return nil }
-        var name = ""
+        var name: [UInt8] = []
         var rest = text[...]
-        while let mark = rest.firstIndex(of: "=") {
+        while let mark = rest.firstIndex(of: UInt8(ascii: "=")) {
             name += rest[..<mark]
-            switch rest[mark...].prefix(3) {
-            case "=2C": name += ","
-            case "=3D": name += "="
+            switch String(decoding: rest[mark...].prefix(3), as: UTF8.self) {
+            case "=2C": name += ",".utf8
+            case "=3D": name += "=".utf8
             default: return nil
             }
             rest = rest[mark...].dropFirst(3)
         }
-        return name + rest
+        return text.isEmpty ? nil : String(validating: name + rest, as: UTF8.self)
     }
 }
 

@@ -1,3 +1,5 @@
+import Base
+
 /// A user of one tenant, who logs in with a password. The value is the text of the password hash.
 package struct StoredUser: StoredRecord {
     package static let kind = StoredKind.user
@@ -26,7 +28,15 @@ package struct StoredUser: StoredRecord {
         switch password {
         case .scrypt(let logCost, let blockSize, _, _, _): (128 * blockSize) << logCost
         case .argon2id(let memoryKiB, _, _, _, _): Int(memoryKiB) << 10
-        case .pbkdf2, .scram, .mosquitto, .sha512: 0
+        case .pbkdf2, .scram, .mosquitto, .sha512, .bcrypt, .salted, .secret: 0
+        }
+    }
+
+    /// The cluster version that must be active before the record is stored.
+    package var version: ClusterVersion {
+        switch password {
+        case .scrypt, .pbkdf2, .scram, .mosquitto, .sha512, .argon2id: .rollingUpgrades
+        case .bcrypt, .salted, .secret: .isolation
         }
     }
 

@@ -13,7 +13,7 @@ package enum EntryLines {
         var existed = false
         for old in lines {
             let oldName = String(decoding: old.content, as: UTF8.self).cut(at: ":")?.head.trimmed
-            if oldName != name {
+            if oldName.map({ ExactName($0) }) != ExactName(name) {
                 edited += old.content + (old.ending.isEmpty ? ending : old.ending)
                 continue
             }

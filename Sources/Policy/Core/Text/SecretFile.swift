@@ -25,8 +25,7 @@ package enum SecretFile {
     package static func line(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String {
         let text = utf8(bytes)
         guard !isBinary(text), String(validating: text, as: UTF8.self) != nil else {
-            throw PolicyFileError(
-                path: path, problem: "is neither UTF-8 nor UTF-16 text", remedy: "save it as UTF-8")
+            throw notText(path)
         }
         let lines = lines(text)
         guard lines.count == 1 else {
@@ -35,6 +34,19 @@ package enum SecretFile {
                 remedy: "write the secret on one line, with nothing else in the file")
         }
         return lines[0]
+    }
+
+    /// The first line with its spaces, for a password that is piped to a command.
+    package static func firstLine(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String {
+        var line = utf8(bytes).prefix { $0 != 0x0A }
+        while line.last == 0x0D { line.removeLast() }
+        guard let text = String(validating: line, as: UTF8.self) else { throw notText(path) }
+        return text
+    }
+
+    /// Whether the start of a stream is enough for `firstLine`. UTF-16 is read to its end.
+    package static func hasFirstLine(_ bytes: [UInt8]) -> Bool {
+        WideEncoding(of: bytes) == nil && bytes.contains(0x0A)
     }
 
     /// The possible meanings of a shared secret, which may be any bytes. The first is the file
@@ -58,6 +70,11 @@ package enum SecretFile {
         if text.contains(0x0D) { return "has CRLF line endings" }
         let plain = self.text(text)
         return text == plain || text + [0x0A] == plain ? nil : "has blank lines or extra spaces"
+    }
+
+    private static func notText(_ path: String) -> PolicyFileError {
+        PolicyFileError(
+            path: path, problem: "is neither UTF-8 nor UTF-16 text", remedy: "save it as UTF-8")
     }
 
     /// Every DER structure has a tag below 9, and no text has such a control character.

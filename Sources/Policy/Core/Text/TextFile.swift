@@ -40,6 +40,25 @@ package enum TextFile {
         return lines
     }
 
+    /// The file without characters that could control a terminal or hide a line. An entry with an
+    /// escape would mean something else, so it gets a prefix that no decoder accepts.
+    package static func escapingControls(_ bytes: [UInt8]) -> [UInt8] {
+        var escaped = bytes.starts(with: byteOrderMark) ? byteOrderMark : []
+        for (content, ending) in rawLines(bytes) {
+            let text = String(decoding: content, as: UTF8.self)
+            if text.unicodeScalars.contains(where: \.isInvisible), !text.hasPrefix("#") {
+                let first = text.trimmed.utf8.first
+                escaped += (first == nil || first == UInt8(ascii: "#") ? "# " : "(escaped) ").utf8
+            }
+            for scalar in text.unicodeScalars {
+                escaped += (scalar.isInvisible ? scalar.escaped(asASCII: true) : "\(scalar)").utf8
+            }
+            // After a CR alone, the next line would overwrite this one.
+            escaped += ending.last == 0x0D ? [0x0A] : ending
+        }
+        return escaped
+    }
+
     /// Splits the bytes after the byte order mark into lines.
     static func rawLines(_ bytes: [UInt8]) -> [RawLine] {
         var lines: [RawLine] = []

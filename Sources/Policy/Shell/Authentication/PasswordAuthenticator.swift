@@ -9,6 +9,9 @@ import Base
 /// A verified password is cached as an HMAC, so during a reconnect storm each client costs a few
 /// microseconds instead of a password hash. So is a wrong one, for devices that keep retrying it.
 /// The HMAC also covers the user's entry, so a change to the entry invalidates the cached value.
+///
+/// A correct `DeviceSecret` is accepted at once, without the pool and the cache. A wrong one waits
+/// like any wrong password, because a faster refusal would show that the user exists.
 package final class PasswordAuthenticator: Authenticator {
     /// The maximum numbers of cached correct and wrong passwords.
     package static let cachedPasswordsMax = 262_144
@@ -33,7 +36,7 @@ package final class PasswordAuthenticator: Authenticator {
         var table: PasswordTable
         var rule: TenantRule
         /// The HMAC of each user's entry and verified password.
-        var cached = TenantDividedCache<String, [UInt8]>(
+        var cached = TenantDividedCache<ExactName, [UInt8]>(
             countMax: PasswordAuthenticator.cachedPasswordsMax)
         /// When each `Attempt.failureKey` was found to be wrong.
         var failures = TenantDividedCache<[UInt8], WallTime>(
@@ -112,14 +115,14 @@ package final class PasswordAuthenticator: Authenticator {
 
     /// The fingerprint of the user's current entry; nil if there is no such user.
     func fingerprint(of user: String) -> UInt64? {
-        contents.withLock { $0.table.entries[user] }?.fingerprint
+        contents.withLock { $0.table.entries[ExactName(user)] }?.fingerprint
     }
 
     /// The users of the current password file.
     var fileUsers: Users {
         Users(
             find: { [contents] name, request in
-                let (entry, rule) = contents.withLock { ($0.table.entries[name], $0.rule) }
+                let (entry, rule) = contents.withLock { ($0.table.entries[ExactName(name)], $0.rule) }
                 guard let entry else { return nil }
                 let method = Login.Method.password(fingerprint: entry.fingerprint)
                 return (entry, rule.principal(name, request, method: method))
@@ -146,6 +149,9 @@ package final class PasswordAuthenticator: Authenticator {
         let password = request.password ?? []
         let found = users.find(user, request)
         if found == nil, passesUnknown { return .notMine }
+        if let found, case .secret = found.entry, found.entry.verify(password) {
+            return .accepted(found.principal)
+        }
         let proof = proof(user, password, found?.entry)
         if let found, isCached(proof, found.principal) { return .accepted(found.principal) }
         let address = Self.group(of: request.address)
@@ -198,10 +204,10 @@ package final class PasswordAuthenticator: Authenticator {
     }
 
     /// One login name may stand for a stored user and for a user of the file.
-    private static func cacheKey(_ principal: Principal) -> String {
+    private static func cacheKey(_ principal: Principal) -> ExactName {
         let name = principal.login?.name ?? principal.user
-        guard case .storedPassword? = principal.login?.method else { return name }
-        return ":" + name
+        guard case .storedPassword? = principal.login?.method else { return ExactName(name) }
+        return ExactName(":" + name)
     }
 
     private func proof(_ user: String, _ password: [UInt8], _ entry: PasswordEntry?) -> [UInt8] {
