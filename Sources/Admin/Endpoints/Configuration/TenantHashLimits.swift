@@ -13,6 +13,7 @@ enum TenantHashLimits {
     private static let argon2MiBMax = 256
     /// Argon2 starts four threads for each lane and pass.
     private static let argon2LanesMax = 8
+    private static let bcryptCostMax = 12
 
     /// Describes the limit that the hash exceeds, or returns nil if it exceeds none.
     static func excess(of entry: PasswordEntry) -> String? {
@@ -27,7 +28,9 @@ enum TenantHashLimits {
             if lanes > argon2LanesMax { return "more than \(argon2LanesMax) Argon2 lanes" }
             guard Int(memoryKiB) * Int(passes) > argon2MiBMax << 10 else { break }
             return "more than \(argon2MiBMax) MiB of Argon2 memory times passes"
-        case .sha512: break
+        case .bcrypt(let hash):
+            if hash.cost > bcryptCostMax { return "a bcrypt cost above \(bcryptCostMax)" }
+        case .sha512, .salted, .secret: break
         }
         return nil
     }

@@ -1,9 +1,7 @@
-import Base
-import NIOCore
 import Policy
 
 /// Endpoints for the users of the authentication method `store`. No response, error or audit event
-/// contains a password or its hash.
+/// contains a password or its hash. A generated secret is only in the response that creates it.
 enum UserEndpoint {
     static let routes = [
         Route("GET", "/api/v1/users", role: .viewer, scope: .tenant, list),
@@ -15,14 +13,12 @@ enum UserEndpoint {
 
     /// The most passwords that one import hashes, so that it ends within the request timeout.
     private static let importPasswordsMax = 100
-    /// The longest password that a CONNECT packet can carry.
-    private static let passwordBytesMax = 65_535
-    private static let saltBytes = 16
     private static let warningsMax = 20
 
     private struct PutBody: Decodable {
         var password: String?
         var passwordHash: String?
+        var generate: Bool?
         var algorithm: String?
         var tenant: String?
     }
@@ -33,9 +29,32 @@ enum UserEndpoint {
             var tenant: String?
             var password: String?
             var passwordHash: String?
+            var generate: Bool?
         }
 
         var users: [User]
+        var keepExisting: Bool?
+    }
+
+    private struct ImportView: Encodable {
+        struct Secret: Encodable {
+            let name: String
+            let tenant: String
+            let secret: String
+        }
+
+        let created: Int
+        let replaced: Int
+        let skipped: Int?
+        let secrets: [Secret]?
+        let warnings: [String]?
+    }
+
+    /// A checked user of an import.
+    private struct ImportItem {
+        let user: StoredUser
+        let change: StoredChange
+        let secret: ImportView.Secret?
     }
 
     private struct View: Encodable {
@@ -43,6 +62,7 @@ enum UserEndpoint {
         let tenant: String
         let algorithm: String
         let revision: UInt64
+        var secret: String?
         var warnings: [String]?
 
         init(_ user: StoredUser, _ revision: UInt64) {
@@ -56,6 +76,9 @@ enum UserEndpoint {
                 case .mosquitto: "mosquitto"
                 case .sha512: "sha512"
                 case .argon2id: "argon2id"
+                case .bcrypt: "bcrypt"
+                case .salted: "salted"
+                case .secret: "secret"
                 }
             self.revision = revision
         }
@@ -103,10 +126,17 @@ enum UserEndpoint {
             throw .member("algorithm", "one of scrypt, pbkdf2, scram")
         }
         if let problem = PasswordTable.problem(withUser: name) { throw .invalidRecord(problem) }
-        let password = try await entry(body.password, body.passwordHash, algorithm, request)
-        let user = StoredUser(tenant: tenant, name: name, password: password)
+        if body.generate == true, body.algorithm != nil {
+            throw .invalidRecord("'algorithm' does not apply to a generated secret; remove it")
+        }
+        let credential = try await UserCredential(
+            password: body.password, hash: body.passwordHash, generates: body.generate == true,
+            algorithm: algorithm, request)
+        let user = StoredUser(tenant: tenant, name: name, password: credential.entry)
+        try await UserCredential.checkVersion([user], request)
         let applied = try await request.put(user, subject(name, tenant))
         var view = View(user, applied.revision)
+        view.secret = credential.secret
         view.warnings = warnings([user], request)
         return applied.response(view)
     }
@@ -121,67 +151,63 @@ enum UserEndpoint {
     static func importUsers(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let standard = try request.tenant()
-        let items = try request.decode(ImportBody.self).users
+        let body = try request.decode(ImportBody.self)
+        var items = try await checkedItems(body, standard, request)
+        if body.keepExisting == true {
+            let stored = try request.storedConfiguration()
+            items.removeAll { stored.user($0.user.name, in: $0.user.tenant) != nil }
+        }
+        let (users, secrets) = (items.map(\.user), items.compactMap(\.secret))
+        try await UserCredential.checkVersion(users, request)
+        let names = users.prefix(5).map { "\($0.tenant)/\($0.name)" }.joined(separator: " ")
+        request.audit.describe("\(users.count) users, beginning with \(names)")
+        let existed = items.isEmpty ? [] : try await request.change(items.map(\.change))?.existed
+        guard let existed else {
+            throw Problem(
+                .conflict, "conditionFailed",
+                "another request has just created one of the users; nothing was imported; retry")
+        }
+        return .json(
+            ImportView(
+                created: existed.count { !$0 }, replaced: existed.count { $0 },
+                skipped: body.keepExisting == true ? body.users.count - items.count : nil,
+                secrets: secrets.isEmpty ? nil : secrets, warnings: warnings(users, request)))
+    }
+
+    private static func checkedItems(
+        _ body: ImportBody, _ standard: TenantName, _ request: AdminRequest
+    ) async throws(Problem) -> [ImportItem] {
+        let items = body.users
         try Problem.checkImportSize("users", items.count)
         guard items.count(where: { $0.password != nil }) <= importPasswordsMax else {
             throw .invalidRecord(
                 "more than \(importPasswordsMax) users have a password; send smaller batches, or "
                     + "send passwordHash")
         }
-        var (users, batch) = ([StoredUser](), [StoredChange]())
+        let condition: StoredChange.Condition = body.keepExisting == true ? .absent : .always
+        // The last of two equal users wins, which would make a secret in the response useless.
+        let needsUniqueNames = condition == .absent || items.contains { $0.generate == true }
+        var (checked, keys) = ([ImportItem](), Set<StoredKey>())
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = try request.tenant(named: item.tenant ?? standard.text)
-                let password = try await entry(item.password, item.passwordHash, .scrypt, request)
-                users.append(StoredUser(tenant: tenant, name: item.name, password: password))
-                batch.append(try .checkedPut(users[index]))
+                let credential = try await UserCredential(
+                    password: item.password, hash: item.passwordHash,
+                    generates: item.generate == true, algorithm: .scrypt, request)
+                let user = StoredUser(tenant: tenant, name: item.name, password: credential.entry)
+                let change = try StoredChange.checkedPut(user, if: condition)
+                if needsUniqueNames, !keys.insert(user.key).inserted {
+                    throw .invalidRecord("\(subject(item.name, tenant)) is in the list twice")
+                }
+                let secret = credential.secret.map {
+                    ImportView.Secret(name: item.name, tenant: tenant.text, secret: $0)
+                }
+                checked.append(ImportItem(user: user, change: change, secret: secret))
             } catch {
                 throw error.about("users", index)
             }
         }
-        let names = users.prefix(5).map { "\($0.tenant)/\($0.name)" }.joined(separator: " ")
-        request.audit.describe("\(users.count) users, beginning with \(names)")
-        var summary = try await request.importBatch(batch)
-        summary.warnings = warnings(users, request)
-        return .json(summary)
-    }
-
-    /// Hashes the password or parses the hash, of which exactly one must be given.
-    private static func entry(
-        _ password: String?, _ hash: String?, _ algorithm: PasswordEntry.Algorithm,
-        _ request: AdminRequest
-    ) async throws(Problem) -> PasswordEntry {
-        if let hash, password == nil { return try parse(hash, request.caller) }
-        guard let password, hash == nil else {
-            throw .invalidRecord("give exactly one of 'password' and 'passwordHash'")
-        }
-        guard (1...passwordBytesMax).contains(password.utf8.count) else {
-            throw .member("password", "a string of 1 to \(passwordBytesMax) bytes")
-        }
-        let deadline = request.client.deadline
-        return try await SlowWork.run(for: request.caller) { () throws(Problem) in
-            // Under a flood of requests, do not hash for those that have already timed out.
-            guard .now() < deadline,
-                let entry = PasswordEntry.make(
-                    algorithm, password: Array(password.utf8), salt: SecureRandom.bytes(saltBytes))
-            else { throw .busy }
-            return entry
-        }
-    }
-
-    private static func parse(_ hash: String, _ caller: Caller) throws(Problem) -> PasswordEntry {
-        guard let entry = PasswordEntry(text: hash) else {
-            throw .invalidRecord(
-                "'passwordHash' has an unknown form or parameters out of range; use a hash from "
-                    + "a password file of Apus or mosquitto")
-        }
-        if let tenant = caller.tenant, let excess = TenantHashLimits.excess(of: entry) {
-            throw Problem(
-                .forbidden, "tenantForbidden",
-                "'passwordHash' has \(excess), which is too slow to verify for a key of tenant "
-                    + "'\(tenant)'; send 'password' instead, or use a key that has no tenant")
-        }
-        return entry
+        return checked
     }
 
     /// The reasons why these users might not be able to log in, or nil if there are none.
@@ -198,7 +224,7 @@ enum UserEndpoint {
                 "tenant '\(tenant)' does not exist and tenancy.unknown is refuse; create it with "
                     + "PUT /api/v1/tenants/\(tenant)")
         }
-        if let user = users.first(where: { $0.name.contains("/") }) {
+        if let user = users.first(where: { $0.name.unicodeScalars.contains("/") }) {
             warnings.append(
                 "'\(user.name)' is a user of tenant '\(user.tenant)', although the name has a "
                     + "slash; to add a user to another tenant, give the 'tenant' parameter")
