@@ -6,7 +6,7 @@
 	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
 	elections digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
-	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples
+	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples login-cost
 
 # These variables tell the scripts where the programs are.
 ifneq ($(PREBUILT),)
@@ -90,6 +90,10 @@ monitoring: ## check /metrics, the alerts and the dashboard with promtool and Pr
 callback-latency: deps ## compare established clients' latency with a hanging callback and without
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_callback_latency.py
+
+login-cost: deps ## compare the CPU of logins with generated secrets and without [DEVICES=15000]
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_logins.py $(DEVICES)
 
 paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
 	$(call build,apus)

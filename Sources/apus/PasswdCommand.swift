@@ -21,6 +21,9 @@ struct PasswdCommand: ParsableCommand {
     @Flag(name: [.long, .customShort("D")], help: "Remove the user.")
     var delete = false
 
+    @Flag(help: "Generate a random secret, which is fast to check, and print it.")
+    var generate = false
+
     @Option(
         name: .long,
         help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).")
@@ -31,8 +34,12 @@ struct PasswdCommand: ParsableCommand {
             throw ValidationError("--algorithm must be scrypt, pbkdf2 or scram")
         }
         if let problem = PasswordTable.problem(withUser: user) { throw ValidationError(problem) }
+        if generate, delete || form != .scrypt {
+            throw ValidationError("--generate cannot be combined with --delete or --algorithm")
+        }
+        let secret = generate ? DeviceSecret(random: SecureRandom.bytes) : nil
         let before = try EntryFile.read(file)
-        let entry = delete ? nil : try makeEntry(form)
+        let entry = delete ? nil : try secret?.entry ?? makeEntry(form)
         let edited = try EntryFile.attempt {
             try PasswordTable.edit(before, path: file, user: user, entry: entry)
         }
@@ -40,6 +47,7 @@ struct PasswdCommand: ParsableCommand {
         // Do not write a file that a node would reject.
         let table = try EntryFile.attempt { try PasswordTable(edited.bytes, path: file) }
         try EntryFile.write(edited.bytes, to: file)
+        if let secret { try EntryFile.attempt { try Terminal.write(secret.text.utf8 + [0x0A]) } }
         for warning in table.warnings.messages { Terminal.printError("warning: \(warning)") }
     }
 
@@ -58,12 +66,21 @@ struct PasswdCommand: ParsableCommand {
 /// Reads a password without echoing it.
 enum PasswordPrompt {
     static func read() throws -> String {
-        guard isatty(STDIN_FILENO) == 1 else { return readLine(strippingNewline: true) ?? "" }
+        guard isatty(STDIN_FILENO) == 1 else { return try readPiped() }
         let first = ask("Password: ")
         guard first == ask("Again: ") else {
             throw ValidationError("the passwords do not match")
         }
         return first
+    }
+
+    /// Reads the first line, without waiting for the writer to close the pipe.
+    private static func readPiped() throws -> String {
+        // UTF-32 takes four bytes for a character.
+        let bytesMax = 4 * PasswordEntry.passwordBytesMax
+        guard let bytes = try Terminal.readInput(bytesMax: bytesMax, until: SecretFile.hasFirstLine)
+        else { throw ValidationError("the password is too long for MQTT") }
+        return try SecretFile.firstLine(bytes, path: "standard input")
     }
 
     private static func ask(_ prompt: String) -> String {

@@ -28,8 +28,11 @@ enum Terminal {
         }
     }
 
-    /// Reads standard input to its end. Returns nil if it is longer than `bytesMax`.
-    static func readInput(bytesMax: Int) throws(Failure) -> [UInt8]? {
+    /// Reads standard input to its end, or until `isEnough` says so. Returns nil if that takes
+    /// more than `bytesMax` bytes.
+    static func readInput(
+        bytesMax: Int, until isEnough: ([UInt8]) -> Bool = { _ in false }
+    ) throws(Failure) -> [UInt8]? {
         var bytes: [UInt8] = []
         var block = [UInt8](repeating: 0, count: 64 << 10)
         while bytes.count <= bytesMax {
@@ -37,6 +40,7 @@ enum Terminal {
             if count == 0 { return bytes }
             if count < 0, errno != EINTR { throw Failure(code: errno) }
             bytes += block.prefix(max(count, 0))
+            if isEnough(bytes) { return bytes }
         }
         return nil
     }

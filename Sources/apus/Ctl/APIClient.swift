@@ -68,7 +68,8 @@ struct APIClient {
     private func failure(_ status: Int, _ problem: JSONValue?) -> CtlError {
         if status == 401 {
             let fault = key == nil ? "an API key is required" : "the API key was rejected"
-            return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY")
+            let hint = key == nil ? InstalledKey.hint : ""
+            return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint)
         }
         guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
             let hint = status == 400 && !address.usesTLS ? " If it uses TLS, use https://." : ""

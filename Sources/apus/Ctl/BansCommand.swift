@@ -84,7 +84,7 @@ struct BansCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let text = try read(file)
+            let text = try readText(file)
             let (bans, warnings) = try CtlError.reading {
                 try BanFileDecoder.records(text, path: file)
             }

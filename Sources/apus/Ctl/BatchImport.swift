@@ -4,7 +4,6 @@ import Admin
 /// importing an entry again is harmless, so a failed import can simply be repeated.
 struct BatchImport {
     private static let batchMax = 1_000
-    private static let counters = ["created", "replaced", "skipped"]
 
     /// The plural of what is imported. It is also the route's last segment and the body's member.
     let kind: String
@@ -12,7 +11,7 @@ struct BatchImport {
     var warnings: [String]
 
     func run(_ client: APIClient, tenant: String?) throws(CtlError) -> CtlReport {
-        var (totals, warnings) = (Self.counters.map { _ in 0 }, warnings)
+        var totals = ImportTotals(warnings: warnings)
         for start in stride(from: 0, to: entries.count, by: Self.batchMax) {
             let batch = JSONValue.list(Array(entries[start...].prefix(Self.batchMax)))
             let response: JSONValue
@@ -23,16 +22,9 @@ struct BatchImport {
             } catch {
                 throw error.after(importing: start, of: entries.count, kind)
             }
-            totals = zip(totals, Self.counters).map { $0 + (response[$1]?.integer ?? 0) }
-            let fresh = (response["warnings"]?.list ?? []).compactMap(\.text)
-            warnings += fresh.filter { !warnings.contains($0) }
+            totals.add(response)
         }
-        let counts = Array(zip(Self.counters, totals))
-        return CtlReport(
-            json: .object(
-                counts.map { JSONMember($0, .integer($1)) }
-                    + [JSONMember("warnings", .list(warnings.map(JSONValue.text)))]),
-            text: "Imported \(kind): " + counts.map { "\($1) \($0)" }.joined(separator: ", ") + ".")
+        return CtlReport(json: .object(totals.members), text: "Imported \(kind): \(totals.text).")
     }
 }
 

@@ -101,7 +101,10 @@ struct CtlOptions: ParsableArguments {
     func client() throws(CtlError) -> APIClient {
         let url = url ?? ProcessInfo.processInfo.environment["APUSCTL_URL"] ?? Self.standardURL
         guard let address = APIAddress(url) else {
-            throw CtlError(.usage, "'\(url)' is neither http[s]://HOST:PORT nor unix:PATH")
+            // A password or a token would be before an @, or in the query.
+            let mayHoldSecret = url.utf8.contains(where: "@?".utf8.contains)
+            let shown = mayHoldSecret ? "a URL with a user or a query" : "'\(url)'"
+            throw CtlError(.usage, "\(shown) is neither http[s]://HOST:PORT nor unix:PATH")
         }
         guard timeout > 0 else { throw CtlError(.usage, "--timeout must be at least 1") }
         return APIClient(
@@ -112,13 +115,15 @@ struct CtlOptions: ParsableArguments {
     /// Reads the API key. It is never passed as an argument, because other users can read a
     /// process's arguments.
     private func key() throws(CtlError) -> String? {
-        var text = ProcessInfo.processInfo.environment["APUSCTL_API_KEY"] ?? ""
-        if let keyFile {
-            do throws(FileError) {
-                text = String(
-                    decoding: try FileBytes.read(keyFile, limit: Self.keyBytesMax), as: UTF8.self)
-            } catch {
-                throw CtlError(.usage, "\(error)")
+        let environment = ProcessInfo.processInfo.environment
+        var text = environment["APUSCTL_API_KEY"] ?? ""
+        // The installed key goes only to the default address, so that it never leaves this host.
+        let usesDefaults = (url ?? environment["APUSCTL_URL"] ?? environment["APUSCTL_API_KEY"]) == nil
+        if let keyFile = keyFile ?? (usesDefaults ? InstalledKey.readablePath : nil) {
+            text = try CtlError.reading {
+                let bytes = try FileBytes.read(keyFile, limit: Self.keyBytesMax)
+                // An empty file means no key.
+                return SecretFile.text(bytes).isEmpty ? "" : try SecretFile.line(bytes, path: keyFile)
             }
         }
         let key = text.trimmed

@@ -10,8 +10,14 @@ struct CtlReport {
     /// Bytes that are written instead of `text`, unchanged and without a line break.
     var raw: [UInt8]?
 
+    /// Escapes whatever a subcommand has taken from a response without `cell`.
+    private var printableText: String {
+        text.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false)
+            .map { String($0).printable }.joined(separator: "\n")
+    }
+
     func write(asJSON: Bool) throws(CtlError) {
-        let line = asJSON ? json.encoded : Array(text.utf8)
+        let line = asJSON ? json.printable : Array(printableText.utf8)
         let bytes = (asJSON ? nil : raw) ?? line + [0x0A]
         do {
             try Terminal.write(bytes)
@@ -52,6 +58,18 @@ struct CtlReport {
 }
 
 extension JSONValue {
+    /// The encoded value, with an escape for each character that could control a terminal. JSON
+    /// itself requires that only below U+0020.
+    var printable: [UInt8] {
+        String(decoding: encoded, as: UTF8.self).unicodeScalars.reduce(into: []) { bytes, scalar in
+            guard scalar.value >= 0x7F, !scalar.isPrintable else { return bytes += scalar.utf8 }
+            for unit in scalar.utf16 {
+                let digits = String(unit, radix: 16)
+                bytes += ("\\u" + String(repeating: "0", count: 4 - digits.count) + digits).utf8
+            }
+        }
+    }
+
     /// Formats a member of an object as a table cell.
     func cell(_ name: String) -> String {
         // The API names its times, which are in milliseconds since 1970, like `expiresAt`.
@@ -102,11 +120,16 @@ extension String {
     /// operator's terminal or forge a row.
     var printable: String {
         unicodeScalars.reduce(into: "") { text, scalar in
-            switch scalar.properties.generalCategory {
-            case .control, .format, .lineSeparator, .paragraphSeparator:
-                text += scalar.escaped(asASCII: true)
-            default: text.unicodeScalars.append(scalar)  // foreign enum
-            }
+            text += scalar.isPrintable ? String(scalar) : scalar.escaped(asASCII: true)
+        }
+    }
+}
+
+extension Unicode.Scalar {
+    fileprivate var isPrintable: Bool {
+        switch properties.generalCategory {
+        case .control, .format, .lineSeparator, .paragraphSeparator: false
+        default: true  // foreign enum
         }
     }
 }

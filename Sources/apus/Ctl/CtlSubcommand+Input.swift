@@ -1,5 +1,6 @@
 import Admin
 import Base
+import Policy
 
 extension CtlSubcommand {
     /// Splits arguments of the form `NAME=VALUE`.
@@ -13,6 +14,9 @@ extension CtlSubcommand {
             return (String(parts[0]), String(parts[1]))
         }
     }
+
+    /// Reads a text file like `read`, and returns it as UTF-8 without a byte order mark.
+    func readText(_ path: String) throws(CtlError) -> [UInt8] { SecretFile.utf8(try read(path)) }
 
     /// Reads a file, or standard input if the path is `-`.
     func read(_ path: String) throws(CtlError) -> [UInt8] {
@@ -35,7 +39,7 @@ extension CtlSubcommand {
 }
 
 extension CtlReport {
-    /// Reports the content of a file or a message: unchanged, unless it goes to a terminal.
+    /// Reports the content of a message: unchanged, unless it goes to a terminal.
     init(json: JSONValue, content: [UInt8]) {
         let lines = String(decoding: content, as: UTF8.self).split(
             omittingEmptySubsequences: false, whereSeparator: \.isNewline)

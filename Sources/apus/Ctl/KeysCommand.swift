@@ -65,7 +65,8 @@ struct KeysCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let entries = try CtlError.reading { try APIKeyTable.read(file) }.entries ?? []
+            let text = try readText(file)
+            let entries = try CtlError.reading { try APIKeyTable(text, path: file) }.entries ?? []
             // The first stored key may close an open API, so it should be one that can continue.
             let isFull = { (key: APIKeyTable.Entry) in key.role == .admin && key.tenant == nil }
             let keys = entries.filter(isFull) + entries.filter { !isFull($0) }

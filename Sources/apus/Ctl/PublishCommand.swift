@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import FoundationEssentials
+import Policy
 
 /// `apus ctl publish`.
 struct PublishCommand: CtlSubcommand {
@@ -48,10 +49,12 @@ struct PublishCommand: CtlSubcommand {
         return CtlReport(json: response, text: texts[response.cell("outcome")] ?? "Published.")
     }
 
-    private func publishLines(_ text: [UInt8], _ client: APIClient) throws(CtlError) -> CtlReport {
+    private func publishLines(_ bytes: [UInt8], _ client: APIClient) throws(CtlError) -> CtlReport {
         guard idempotencyKey == nil else {
             throw CtlError(.usage, "--lines cannot be combined with --idempotency-key")
         }
+        // Without a byte order mark, the lines may be binary data that only looks like UTF-16.
+        let text = [0xEF, 0xFE, 0xFF].contains(bytes.first ?? 0) ? SecretFile.utf8(bytes) : bytes
         let lines = text.split(separator: 0x0A).map { $0.last == 0x0D ? $0.dropLast() : $0 }
             .filter { !$0.isEmpty }
         var done = 0

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import Policy
 
 /// `apus ctl rules`: the access rules of the replicated configuration.
 struct RulesCommand: ParsableCommand {
@@ -29,12 +30,18 @@ struct RulesCommand: ParsableCommand {
     struct Show: CtlSubcommand {
         static let configuration = CommandConfiguration(abstract: "Print a rule set as a file.")
 
+        @Flag(help: "Print control characters unchanged, instead of as escapes.") var raw = false
         @OptionGroup var scope: ScopeOption
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let rules = try client.send(.get, scope.add(to: APIPath("rules")))
-            return CtlReport(json: rules, content: Array((rules["text"]?.text ?? "").utf8))
+            let stored = Array((rules["text"]?.text ?? "").utf8)
+            // Output into a pipe may still reach a terminal, as it does through ssh.
+            var shown = raw || options.json ? stored : TextFile.escapingControls(stored)
+            let notes = shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
+            if Terminal.isStandardOutput, shown.last != 0x0A { shown.append(0x0A) }
+            return CtlReport(json: rules, text: "", notes: notes, raw: shown)
         }
     }
 
@@ -50,8 +57,8 @@ struct RulesCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            guard let text = String(validating: try read(file), as: UTF8.self) else {
-                throw CtlError(.usage, "\(file) is not UTF-8 text")
+            guard let text = String(validating: try readText(file), as: UTF8.self) else {
+                throw CtlError(.usage, "\(file) is not UTF-8 text (it may be Windows-1252)")
             }
             let rules = try client.send(
                 .put, scope.add(to: APIPath("rules")),

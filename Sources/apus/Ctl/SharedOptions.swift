@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Integrations
+import Policy
 
 /// `--tenant` for things that always belong to a tenant.
 struct TenantOption: ParsableArguments {
@@ -8,6 +9,15 @@ struct TenantOption: ParsableArguments {
     var tenant: String?
 
     func add(to path: APIPath) -> APIPath { path.with(["tenant": tenant]) }
+
+    /// The checked name, for commands that use it before they send a request.
+    func name() throws(CtlError) -> TenantName? {
+        guard let tenant else { return nil }
+        guard let name = TenantName(tenant) else {
+            throw CtlError(.usage, "--tenant must be 1 to 64 letters, digits, '-', '_' and '.'")
+        }
+        return name
+    }
 }
 
 /// `--tenant` for things that belong to a tenant or to the whole cluster.

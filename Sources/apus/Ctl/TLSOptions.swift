@@ -2,6 +2,7 @@ import ArgumentParser
 import Base
 import FoundationEssentials
 import Integrations
+import Policy
 
 /// The options for an `https` URL.
 struct TLSOptions: ParsableArguments {
@@ -45,7 +46,7 @@ struct TLSOptions: ParsableArguments {
     }
 
     private static func certificates(_ path: String) throws(CtlError) -> [UInt8] {
-        let bytes = try CtlError.reading { try FileBytes.read(path) }
+        let bytes = try CtlError.reading { SecretFile.text(try FileBytes.read(path)) }
         guard PEMText.hasCertificates(bytes) else {
             throw CtlError(.usage, "\(path) has no certificate in PEM form")
         }

@@ -92,7 +92,8 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let root = try CtlError.reading { try ConfigurationFile.load(file) }
+            let text = try readText(file)
+            let root = try CtlError.reading { try ConfigurationFile.parse(text, path: file) }
             guard let section = Self.entries(root).first(where: { $0.name == "tenants" }) else {
                 throw CtlError(.usage, "\(file) has no section 'tenants'")
             }

@@ -65,7 +65,7 @@ struct TraceCommand: CtlSubcommand {
             let records = try batch.items("records")
             var lines: [UInt8] = []
             for record in records {
-                lines += options.json ? record.encoded : Array(line(record).utf8)
+                lines += options.json ? record.printable : Array(line(record).utf8)
                 lines.append(0x0A)
             }
             // A reader such as `head` may close the pipe once it has seen enough.

@@ -6,7 +6,7 @@ import Policy
 struct UsersCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "users", abstract: "Manage the users that may log in on every node.",
-        subcommands: [List.self, Change.self, Delete.self, Import.self])
+        subcommands: [List.self, Change.self, Generate.self, Delete.self, Import.self])
 
     /// `apus ctl users list`.
     struct List: CtlSubcommand {
@@ -65,33 +65,6 @@ struct UsersCommand: ParsableCommand {
             return .done("deleted", "User \(user.name)")
         }
     }
-
-    /// `apus ctl users import`.
-    struct Import: CtlSubcommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Store the users of a password file of Apus or mosquitto.",
-            discussion: """
-                The users keep their passwords. A name of the form tenant/user belongs to that \
-                tenant, unless --tenant is given: then all names are taken literally.
-                """)
-
-        @Argument(help: "The password file.") var file: String
-        @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
-
-        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let table = try CtlError.reading { try PolicyFiles.passwords(file) }
-            let users = table.entries.sorted { $0.key < $1.key }.map { login, entry in
-                let (owner, name) = UserArgument.split(login, tenant: tenant.tenant)
-                return JSONValue.fields([
-                    "name": .text(name), "tenant": owner.json,
-                    "passwordHash": .text(entry.text),
-                ])
-            }
-            return try BatchImport(kind: "users", entries: users, warnings: table.warnings.messages)
-                .run(client, tenant: nil)
-        }
-    }
 }
 
 /// The argument that names a user.
@@ -108,9 +81,7 @@ struct UserArgument: ParsableArguments {
 
     /// Separates a login name as a node does by default, unless the tenant is given.
     static func split(_ login: String, tenant: String?) -> (tenant: String?, user: String) {
-        guard tenant == nil, let slash = login.firstIndex(of: "/"),
-            let named = TenantName(login[..<slash])
-        else { return (tenant, login) }
-        return (named.text, String(login[slash...].dropFirst()))
+        guard tenant == nil, let parts = TenantName.split(login) else { return (tenant, login) }
+        return (parts.tenant.text, parts.user)
     }
 }

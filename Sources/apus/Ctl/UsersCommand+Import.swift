@@ -1,0 +1,73 @@
+import Admin
+import ArgumentParser
+import Policy
+
+extension UsersCommand {
+    /// `apus ctl users import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Store the users of a password file or a CSV file.",
+            discussion: """
+                The users keep their passwords. CSV needs a header with the columns user and \
+                either password or password_hash, and may have tenant and salt. A name of the form \
+                tenant/user belongs to that tenant, unless --tenant or a column gives the tenant: \
+                then all names are taken literally.
+                """)
+
+        /// Hashing more passwords than this takes seconds, so it is announced.
+        private static let silentPasswordsMax = 100
+
+        @Argument(help: "The file, or - for standard input.") var file: String
+        @Option(help: "passwd is user:hash, and plain is user:password. (default: passwd or csv)")
+        var format: UserFile.Format?
+        @Option(help: "The hash for plain passwords. (default: scrypt)")
+        var algorithm: PasswordEntry.Algorithm?
+        @Flag(help: "The plain passwords are long and random, so store them with the fast hash.")
+        var randomSecrets = false
+        @Option(help: "The function of hexadecimal hashes, such as EMQX's.")
+        var digest: SaltedDigest.Function?
+        @Option(help: "Whether their salt comes before or after the password.")
+        var saltPosition: SaltedDigest.SaltPosition?
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            guard algorithm == nil || !randomSecrets else {
+                throw CtlError(.usage, "--random-secrets cannot be combined with --algorithm")
+            }
+            let list = try load()
+            let plainCount = list.users.count { if case .plain = $0.credential { true } else { false } }
+            if plainCount > Self.silentPasswordsMax {
+                // Learn of a wrong address, key or role before the work.
+                try client.send(
+                    .post, tenant.add(to: APIPath("import", "users")), body: ["users": .list([])])
+                Terminal.printError("Hashing \(plainCount) passwords on this host.")
+            }
+            let hashes = try BulkHashing.entries(list.users.map(\.credential), algorithm ?? .scrypt)
+            let users = zip(list.users, hashes).map { user, entry in
+                JSONValue.fields([
+                    "name": .text(user.name.text), "tenant": (user.tenant?.text).json,
+                    "passwordHash": .text(entry.text),
+                ])
+            }
+            return try BatchImport(kind: "users", entries: users, warnings: list.warnings.messages)
+                .run(client, tenant: nil)
+        }
+
+        private func load() throws(CtlError) -> UserFile {
+            var terms = ImportedCredential.Terms()
+            terms.digest = digest
+            terms.saltPosition = saltPosition
+            terms.areRandom = randomSecrets
+            let (owner, bytes) = (try tenant.name(), try read(file))
+            return try CtlError.reading {
+                try UserFile(bytes, path: file, format: format, tenant: owner, terms: terms)
+            }
+        }
+    }
+}
+
+extension UserFile.Format: ExpressibleByArgument {}
+extension PasswordEntry.Algorithm: ExpressibleByArgument {}
+extension SaltedDigest.Function: ExpressibleByArgument {}
+extension SaltedDigest.SaltPosition: ExpressibleByArgument {}
