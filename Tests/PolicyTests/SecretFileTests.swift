@@ -39,7 +39,9 @@ struct SecretFileTests {
             ([0x61, 0xE9], "is neither UTF-8 nor UTF-16 text"),
         ]
         for (bytes, problem) in files {
-            let error = #expect(throws: PolicyFileError.self) { try SecretFile.line(bytes, path: "f") }
+            let error = #expect(throws: PolicyFileError.self) {
+                try SecretFile.line(bytes, path: "f")
+            }
             #expect(error?.problem == problem)
         }
     }

@@ -8,7 +8,8 @@ struct UserFileTests {
     static let bcrypt = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW"
 
     private func read(_ text: String) throws(PolicyFileError) -> [UserFile.User] {
-        try UserFile(Array(text.utf8), path: "f.csv", format: nil, tenant: nil, terms: .init()).users
+        try UserFile(Array(text.utf8), path: "f.csv", format: nil, tenant: nil, terms: .init())
+            .users
     }
 
     @Test(
@@ -60,7 +61,8 @@ struct UserFileTests {
         var terms = ImportedCredential.Terms()
         terms.areRandom = true
         #expect(throws: PolicyFileError.self) {
-            try UserFile(Array("a:short".utf8), path: "f", format: .plain, tenant: nil, terms: terms)
+            try UserFile(
+                Array("a:short".utf8), path: "f", format: .plain, tenant: nil, terms: terms)
         }
     }
 

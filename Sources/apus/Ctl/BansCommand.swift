@@ -26,9 +26,10 @@ struct BansCommand: ParsableCommand {
             let report = try page.list(client, scope.add(to: APIPath("bans")), [:])
             let rows = try report.json.items("items").map { ban in
                 let kind = Kind.allCases.map(\.rawValue).first { ban[$0] != nil } ?? "-"
-                return [kind] + [kind, "tenant", "expiresAt", "reason"].map(ban.cell)
+                return [kind] + [kind, "tenant", "expiresAt", "reason", "locked"].map(ban.cell)
             }
-            let table = CtlReport.table([["KIND", "NAME", "TENANT", "EXPIRES", "REASON"]] + rows)
+            let table = CtlReport.table(
+                [["KIND", "NAME", "TENANT", "EXPIRES", "REASON", "LOCKED"]] + rows)
             return CtlReport(json: report.json, text: table, notes: report.notes)
         }
     }

@@ -118,12 +118,14 @@ struct CtlOptions: ParsableArguments {
         let environment = ProcessInfo.processInfo.environment
         var text = environment["APUSCTL_API_KEY"] ?? ""
         // The installed key goes only to the default address, so that it never leaves this host.
-        let usesDefaults = (url ?? environment["APUSCTL_URL"] ?? environment["APUSCTL_API_KEY"]) == nil
+        let usesDefaults =
+            (url ?? environment["APUSCTL_URL"] ?? environment["APUSCTL_API_KEY"]) == nil
         if let keyFile = keyFile ?? (usesDefaults ? InstalledKey.readablePath : nil) {
             text = try CtlError.reading {
                 let bytes = try FileBytes.read(keyFile, limit: Self.keyBytesMax)
                 // An empty file means no key.
-                return SecretFile.text(bytes).isEmpty ? "" : try SecretFile.line(bytes, path: keyFile)
+                return SecretFile.text(bytes).isEmpty
+                    ? "" : try SecretFile.line(bytes, path: keyFile)
             }
         }
         let key = text.trimmed

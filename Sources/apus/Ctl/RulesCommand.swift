@@ -20,7 +20,7 @@ struct RulesCommand: ParsableCommand {
                 client, APIPath("rules", "sets"),
                 [
                     "TENANT": "tenant", "FORMAT": "format", "BYTES": "byteCount",
-                    "REVISION": "revision",
+                    "REVISION": "revision", "LOCKED": "locked",
                 ]
             )
         }
@@ -39,7 +39,8 @@ struct RulesCommand: ParsableCommand {
             let stored = Array((rules["text"]?.text ?? "").utf8)
             // Output into a pipe may still reach a terminal, as it does through ssh.
             var shown = raw || options.json ? stored : TextFile.escapingControls(stored)
-            let notes = shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
+            let notes =
+                shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
             if Terminal.isStandardOutput, shown.last != 0x0A { shown.append(0x0A) }
             return CtlReport(json: rules, text: "", notes: notes, raw: shown)
         }
@@ -52,6 +53,7 @@ struct RulesCommand: ParsableCommand {
 
         @Argument(help: "The rule file, or - for standard input.") var file: String
         @Option(help: "apus, or mosquitto for an acl_file.") var format = "apus"
+        @Flag(help: "Let the tenant's own keys change these rules.") var unlocked = false
         @OptionGroup var scope: ScopeOption
         @OptionGroup var revision: RevisionOption
         @OptionGroup var options: CtlOptions
@@ -62,7 +64,10 @@ struct RulesCommand: ParsableCommand {
             }
             let rules = try client.send(
                 .put, scope.add(to: APIPath("rules")),
-                body: ["text": .text(text), "format": .text(format)], headers: revision.headers)
+                body: .fields([
+                    "text": .text(text), "format": .text(format),
+                    "locked": unlocked ? .flag(false) : nil,
+                ]), headers: revision.headers)
             let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
             return CtlReport(json: rules, text: "The rules of \(owner) are stored.")
         }

@@ -47,7 +47,8 @@ struct SecretGeneration {
             notes: printsJSON ? [] : ["Users: \(totals.text)."], raw: [])
     }
 
-    private mutating func generate(_ batch: ArraySlice<User>, _ client: APIClient) throws(CtlError) {
+    private mutating func generate(_ batch: ArraySlice<User>, _ client: APIClient) throws(CtlError)
+    {
         let users = batch.map {
             JSONValue.fields([
                 "name": .text($0.name), "tenant": $0.tenant.json, "generate": .flag(true),
@@ -74,7 +75,9 @@ struct SecretGeneration {
     }
 
     private static func quoted(_ value: String) -> String {
-        guard value.unicodeScalars.contains(where: { $0 == "," || $0 == "\"" }) else { return value }
+        guard value.unicodeScalars.contains(where: { $0 == "," || $0 == "\"" }) else {
+            return value
+        }
         return "\"" + value.unicodeScalars.map { $0 == "\"" ? "\"\"" : String($0) }.joined() + "\""
     }
 }

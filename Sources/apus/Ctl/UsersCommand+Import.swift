@@ -36,7 +36,9 @@ extension UsersCommand {
                 throw CtlError(.usage, "--random-secrets cannot be combined with --algorithm")
             }
             let list = try load()
-            let plainCount = list.users.count { if case .plain = $0.credential { true } else { false } }
+            let plainCount = list.users.count {
+                if case .plain = $0.credential { true } else { false }
+            }
             if plainCount > Self.silentPasswordsMax {
                 // Learn of a wrong address, key or role before the work.
                 try client.send(

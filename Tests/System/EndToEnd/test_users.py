@@ -40,7 +40,7 @@ class UserTests(harness.ClusterTest):
 
     def test_a_secret_is_shown_once_and_replaced_only_on_request(self):
         secret = self.ctl("users", "generate", "acme/pump").stdout.strip()
-        self.assertRegex(secret, "^[0-9a-z]{32}$")
+        self.assertRegex(secret, "^apus_[0-9a-z]{32}$")
         self.assertIn("--replace", self.ctl("users", "generate", "acme/pump", code=1).stderr)
         client = self.connect(self.node, user="acme/pump", password=secret)
         self.assert_password("acme/pump", self.ctl("users", "generate", "acme/pump", "--replace").stdout.strip())
@@ -61,7 +61,7 @@ class UserTests(harness.ClusterTest):
     def test_generated_csv_can_be_imported(self):
         text = self.ctl("users", "generate", "--file", "-", stdin='Device ID;Tenant\n"a,""b";first\n').stdout
         self.ctl("users", "import", "-", "--random-secrets", stdin=text.replace("first,", "second,"))
-        self.assert_password('second/a,"b', text.strip()[-32:])
+        self.assert_password('second/a,"b', text.strip().split(",")[-1])
         self.assertEqual(self.node.api("GET", "/users?tenant=second").json["items"][0]["algorithm"], "secret")
 
     def test_contradictory_requests_are_refused(self):

@@ -52,7 +52,8 @@ struct UserCredential {
             // Under a flood of requests, do not hash for those that have already timed out.
             guard .now() < deadline,
                 let entry = PasswordEntry.make(
-                    algorithm, password: Array(password.utf8), salt: SecureRandom.bytes(PasswordEntry.saltCount))
+                    algorithm, password: Array(password.utf8),
+                    salt: SecureRandom.bytes(PasswordEntry.saltCount))
             else { throw .busy }
             return entry
         }

@@ -37,7 +37,8 @@ package enum SecretFile {
     }
 
     /// The first line with its spaces, for a password that is piped to a command.
-    package static func firstLine(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String {
+    package static func firstLine(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String
+    {
         var line = utf8(bytes).prefix { $0 != 0x0A }
         while line.last == 0x0D { line.removeLast() }
         guard let text = String(validating: line, as: UTF8.self) else { throw notText(path) }

@@ -122,7 +122,9 @@ package final class PasswordAuthenticator: Authenticator {
     var fileUsers: Users {
         Users(
             find: { [contents] name, request in
-                let (entry, rule) = contents.withLock { ($0.table.entries[ExactName(name)], $0.rule) }
+                let (entry, rule) = contents.withLock {
+                    ($0.table.entries[ExactName(name)], $0.rule)
+                }
                 guard let entry else { return nil }
                 let method = Login.Method.password(fingerprint: entry.fingerprint)
                 return (entry, rule.principal(name, request, method: method))
