@@ -80,7 +80,13 @@ enum PasswordPrompt {
         let bytesMax = 4 * PasswordEntry.passwordBytesMax
         guard let bytes = try Terminal.readInput(bytesMax: bytesMax, until: SecretFile.hasFirstLine)
         else { throw ValidationError("the password is too long for MQTT") }
-        return try SecretFile.firstLine(bytes, path: "standard input")
+        let password = try SecretFile.firstLine(bytes, path: "standard input")
+        if SecretFile.hasHiddenCharacter(password) {
+            Terminal.printError(
+                "warning: the password has an outer space or an invisible character, which clients "
+                    + "must send too")
+        }
+        return password
     }
 
     private static func ask(_ prompt: String) -> String {

@@ -4,8 +4,8 @@ import Testing
 
 @Suite("Imported users and generated secrets")
 struct UserFileTests {
-    /// A test vector of Openwall's crypt_blowfish, for the password `U*U`.
-    static let bcrypt = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW"
+    /// The bcrypt hash of the password `U*U`.
+    static let bcrypt = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW"
 
     private func read(_ text: String) throws(PolicyFileError) -> [UserFile.User] {
         try UserFile(Array(text.utf8), path: "f.csv", format: nil, tenant: nil, terms: .init())
@@ -54,6 +54,18 @@ struct UserFileTests {
         let entry = try #require(PasswordEntry(text: Self.bcrypt))
         let users = try read("user,password\nK,\(Self.bcrypt)\n\u{212A},$x\n")
         #expect(users.map(\.credential) == [.hashed(entry), .plain("$x")])
+    }
+
+    @Test(
+        "a file that is probably not what its author meant gets a warning",
+        arguments: [
+            ("user,password", "no users"), ("user,password\na,\"b \"", "outer space"),
+            ("user,password\na,b\u{A0}c", "invisible"), ("user,password,org\na,b,c", "'org'"),
+        ])
+    func warning(text: String, words: String) throws {
+        let file = try UserFile(
+            Array(text.utf8), path: "f", format: nil, tenant: nil, terms: .init())
+        #expect(file.warnings.messages.joined().contains(words))
     }
 
     @Test("a short password never gets the fast hash")

@@ -8,8 +8,8 @@ import unittest
 
 import harness
 
-# A test vector of Openwall's crypt_blowfish, for the password "U*U".
-BCRYPT = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW"
+# The bcrypt hash of the password "U*U".
+BCRYPT = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW"
 
 
 def saved_forms(text):
@@ -116,9 +116,10 @@ class UserTests(harness.ClusterTest):
     def test_a_piped_password_may_have_been_saved_on_windows(self):
         file = self.cluster.directory / "piped"
         for form in saved_forms("pä ss \n"):
-            subprocess.run(
+            done = subprocess.run(
                 [harness.BINARY, "passwd", file, "piped", "--algorithm", "scram"], input=form, check=True,
-                timeout=harness.PATIENCE_SECONDS)
+                capture_output=True, timeout=harness.PATIENCE_SECONDS)
+            self.assertIn(b"outer space", done.stderr)
             self.ctl("users", "import", file)
             self.assert_password("piped", "pä ss ")
 

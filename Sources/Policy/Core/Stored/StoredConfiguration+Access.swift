@@ -49,9 +49,22 @@ extension StoredConfiguration {
     /// than decoding the record.
     func fingerprint(of user: String, in tenant: TenantName) -> UInt64? {
         guard self[.user].count > 0 else { return nil }
-        // FNV-1a. The value is a salted hash already, so nobody can choose a collision.
-        return self[.user][StoredKey.user(user, in: tenant).bytes]?.recordValue
-            .reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        return self[.user][StoredKey.user(user, in: tenant).bytes].map(Self.fingerprint)
+    }
+
+    /// What a login needs of a user, with one search and without decoding the key.
+    func password(
+        of user: String, in tenant: TenantName
+    ) -> (entry: PasswordEntry, fingerprint: UInt64)? {
+        guard let pair = self[.user][StoredKey.user(user, in: tenant).bytes],
+            let entry = PasswordEntry(text: String(decoding: pair.recordValue, as: UTF8.self))
+        else { return nil }
+        return (entry, Self.fingerprint(pair))
+    }
+
+    /// FNV-1a. The value is a hash of random bytes already, so nobody can choose a collision.
+    private static func fingerprint(_ pair: SortedPairs.Pair) -> UInt64 {
+        pair.recordValue.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
     }
 
     func hasUsers(in tenant: TenantName) -> Bool {

@@ -45,6 +45,13 @@ package enum SecretFile {
         return text
     }
 
+    /// Whether a password has a character that its author probably cannot see: a space at either
+    /// end, a no-break space or a control character.
+    package static func hasHiddenCharacter(_ password: String) -> Bool {
+        password != password.trimmed
+            || password.unicodeScalars.contains { $0.isInvisible || ($0.isSpace && $0 != " ") }
+    }
+
     /// Whether the start of a stream is enough for `firstLine`. UTF-16 is read to its end.
     package static func hasFirstLine(_ bytes: [UInt8]) -> Bool {
         WideEncoding(of: bytes) == nil && bytes.contains(0x0A)

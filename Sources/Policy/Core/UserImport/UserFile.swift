@@ -49,6 +49,10 @@ package struct UserFile: Sendable {
             }
             try readRows(lines, columns, terms)
         }
+        if users.isEmpty {
+            warnings = FileWarnings()
+            warnings.add(PolicyFileError(path: path, problem: "has no users", remedy: "check it"))
+        }
     }
 
     /// Reads only names: one on each line, or CSV with a header.
@@ -200,6 +204,12 @@ package struct UserFile: Sendable {
         let key = ExactName("\(user.tenant ?? .standard)/\(user.name)")
         if let first = lineNumbers.updateValue(line.number, forKey: key) {
             throw line.error("repeats the user of line \(first)", "remove one of the two")
+        }
+        if case .plain(let password) = user.credential, SecretFile.hasHiddenCharacter(password) {
+            warnings.add(
+                line.error(
+                    "the password has an outer space or an invisible character",
+                    "remove it unless the device sends it too"))
         }
         users.append(user)
     }

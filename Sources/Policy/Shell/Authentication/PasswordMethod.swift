@@ -34,11 +34,10 @@ struct PasswordMethod: Authenticator {
         let users = PasswordAuthenticator.Users(
             find: { name, request in
                 var principal = stored.rule.principal(name, request)
-                guard let user = snapshot.user(principal.user, in: principal.tenant),
-                    let fingerprint = snapshot.fingerprint(of: principal.user, in: principal.tenant)
+                guard let found = snapshot.password(of: principal.user, in: principal.tenant)
                 else { return nil }
-                principal.login?.method = .storedPassword(fingerprint: fingerprint)
-                return (user.record.password, principal)
+                principal.login?.method = .storedPassword(fingerprint: found.fingerprint)
+                return (found.entry, principal)
             },
             decoy: { snapshot.decoy($0) }, option: "authentication.order")
         return passwords.authenticate(
