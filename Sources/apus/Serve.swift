@@ -116,6 +116,9 @@ enum Serve {
             // Check the cluster key file first, so that an invalid one aborts startup before any
             // waiting.
             _ = try NodeOptions.links(configuration)
+            for text in ClusterKeyCheck.warnings(configuration.cluster) {
+                log.write(.warning, text)
+            }
             return try NodeAddress.locate(configuration, log, notice: assembly.options.notice)
         }
         return try assembly.startNode(at: location, process: getpid())
