@@ -10,9 +10,9 @@ import NIOCore
 /// It speaks HTTP/1.1, with or without TLS. It follows no redirects, decompresses nothing and
 /// ignores the proxy variables of the environment.
 ///
-/// A transport has its own thread, connections and name lookups, so a server that hangs
-/// delays no other. The thread starts with a request, and ends with the connections after
-/// `idleTime` without one.
+/// A transport has its own thread, connections and name lookups, so a server that hangs delays no
+/// other. The thread starts with a request, and ends with the connections after `idleTime` without
+/// one.
 ///
 /// At most `connectionsMax` exchanges are in progress. The others wait, earliest deadline first,
 /// and the caller bounds their number.

@@ -22,12 +22,11 @@ class ServiceTest(harness.ClusterTest):
     def configure(self, **sections):
         """Replaces the node's configuration file, and waits until it applies."""
         self.node.config.write_text(json.dumps(sections, default=str))
-        before = len(self.node.log)
-        self.node.reload()
-        self.assert_logged("users, rules and tenants", before)
+        response = self.node.api("POST", "/reload")
+        self.assertEqual(response.status, 200, response.text)
 
-    def assert_logged(self, text, start=0):
-        harness.wait_until(lambda: text in self.node.log[start:].replace("\\'", "'"), f"the log says: {text}")
+    def assert_logged(self, text):
+        harness.wait_until(lambda: text in self.node.log.replace("\\'", "'"), f"the log says: {text}")
 
     def server(self, respond, certificate=None):
         server = MockServer(respond, certificate)

@@ -100,9 +100,8 @@ class OutsideServiceTests(ServiceTest):
         def counts():
             metrics = self.node.metrics()
             return [metrics.get(f"apus_webhook_{name}_total", 0) for name in ("events_delivered", "requests_failed")]
-        start, before = len(self.node.log), counts()
+        before = counts()
         self.configure(webhooks={"events": "connected", "batchDelay": "0s", "retryTime": "0s"} | webhooks)
-        self.assert_logged("webhooks", start)
         self.login()
         harness.wait_until(lambda: sum(counts()) == sum(before) + len(webhooks["urls"]))
         return counts()[1] == before[1]
