@@ -28,7 +28,9 @@ struct OutboundRoute: Sendable {
         let count = PEMText.certificateCount(text)
         guard count > 0 else {
             throw PolicyFileError(
-                path: path, problem: "cannot be read as CA certificates in PEM format",
+                path: path,
+                problem: text.isEmpty
+                    ? "is empty" : "cannot be read as CA certificates in PEM format",
                 remedy: "check \(group).authorities; convert DER with: openssl x509 -in FILE")
         }
         // libcurl parses a file once, but bytes for every connection.

@@ -69,7 +69,9 @@ enum TokenKeyFiles {
         guard let keys = keys(in: bytes), !keys.isEmpty else {
             throw PolicyFileError(
                 path: path,
-                problem: "is not a supported public key as PEM, DER, base64, a JWK or a key set",
+                problem: bytes.isEmpty
+                    ? "is empty"
+                    : "is not a supported public key as PEM, DER, base64, a JWK or a key set",
                 remedy: "use RSA with at least 2048 bits, P-256, P-384, P-521 or Ed25519")
         }
         return keys

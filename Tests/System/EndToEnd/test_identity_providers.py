@@ -138,6 +138,21 @@ class ProviderTests(ServiceTest):
             self.renew(client, **claims)
             self.assertEqual(client.wait_closed(), NOT_AUTHORIZED, claims)
 
+    def test_a_group_skips_a_member_whose_new_token_denies_its_topics(self):
+        self.use()
+        for clean in [True, False]:
+            narrowed, other = (
+                self.connect(self.node, f"{name}-{clean}", clean=clean, auth_method="JWT", auth_data=token())
+                for name in "ab")
+            for member in (narrowed, other):
+                member.subscribe(f"$share/crew/jobs/{clean}")
+            self.renew(narrowed, rules=["allow publish #"])
+            narrowed.expect(AUTH)
+            for number in range(8):
+                narrowed.publish(f"jobs/{clean}", [number])
+            self.assertEqual({other.receive().payload[0] for _ in range(8)}, set(range(8)))
+            self.assertEqual(narrowed.pending(), [])
+
     def test_renewal_replaces_the_expiry(self):
         self.use()
         shortened = self.connect(self.node, auth_method="JWT", auth_data=token())
