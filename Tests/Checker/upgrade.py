@@ -3,7 +3,7 @@
 
 `make upgrade-test` builds the two programs. The next one is this checkout with
 Tests/System/Compatibility/next-version.patch, which adds a cluster version with one more link field
-and one more command.
+and one more command. With --from-release, the programs are the last release and this checkout.
 
 The run fails if an acknowledged message is lost or reordered, or if a client of a running node is disconnected.
 """
@@ -86,7 +86,7 @@ def expect_no_finalize(node, reason):
         raise Failure("an incomplete upgrade was finalized")
 
 
-def upgrade(cluster, current, following):
+def upgrade(cluster, current, following, is_patched):
     first, second, third = cluster.nodes
     old = status(first)["activeVersion"]
     install(cluster, first, following)
@@ -103,9 +103,10 @@ def upgrade(cluster, current, following):
     expect(ctl(third, "cluster finalize")["activeVersion"] == old + 1, "finalize did not raise the version")
     expect_format(cluster, old + 1)
     for node in cluster.nodes:
-        await_that(lambda node=node: loop_counts(node), "the new link field and command are used")
+        if is_patched:
+            await_that(lambda node=node: loop_counts(node), "the new link field and command are used")
         expect(node.metrics()["apus_frames_damaged_total"] == 0, f"node {node.name} could not parse a frame")
-    print(f"finalized: cluster version {old + 1} is active, and its link field and command are in use")
+    print(f"finalized: cluster version {old + 1} is active")
 
 
 def refuse_old_release(cluster, current, following):
@@ -124,7 +125,7 @@ def refuse_old_release(cluster, current, following):
     print("the old release is refused, both as a rollback and as a new node")
 
 
-def check(work, current, following):
+def check(work, current, following, is_patched):
     nodes.BUILD = current.parent
     with contextlib.closing(Cluster(work, 3, random.Random(1))) as cluster, contextlib.ExitStack() as load:
         # A thread waits while it reconnects, so each combination of nodes has its own.
@@ -134,7 +135,7 @@ def check(work, current, following):
                 pairs = [WatchedPair(f"{name}-{qos}", source, sink, qos, window=5) for qos in (1, 2)]
                 load.enter_context(Traffic(pairs, interval=0.1))
         try:
-            upgrade(cluster, current, following)
+            upgrade(cluster, current, following, is_patched)
             refuse_old_release(cluster, current, following)
         except Exception:
             for node in cluster.made:
@@ -146,17 +147,18 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("current", type=pathlib.Path, help="the apus program of this checkout")
     parser.add_argument("next", type=pathlib.Path, help="the apus program with the next cluster version")
+    parser.add_argument("--from-release", action="store_true", help="the next program lacks next-version.patch")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="apus-upgrade-") as folder:
         programs = []
-        for name, program in vars(options).items():
+        for name, program in ("current", options.current), ("next", options.next):
             if not os.access(program, os.X_OK):
                 parser.error(f"{program} is not an executable")
             programs.append(pathlib.Path(folder, name, "apus"))
             programs[-1].parent.mkdir()
             programs[-1].symlink_to(program.resolve())
         try:
-            check(pathlib.Path(folder), *programs)
+            check(pathlib.Path(folder), *programs, is_patched=not options.from_release)
         except (Failure, RuntimeError, OSError) as error:
             print(f"upgrade: FAILED: {error}")
             return 1

@@ -13,24 +13,25 @@ struct LinkFormatTests {
         bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
     }
 
-    @Test("handshake messages match their golden bytes")
-    func handshakes() {
+    @Test(
+        "handshake messages match their golden bytes",
+        arguments: [(ClusterVersion.rollingUpgrades, "00040004"), (.isolation, "00050004")])
+    func handshakes(newest: ClusterVersion, numbers: String) {
+        var hello = LinkHello(identity, to: NodeID(9))
+        var welcome = LinkWelcome(identity, .unknownNode)
+        hello.versions.newest = newest
+        welcome.versions.newest = newest
         var writer = ByteWriter()
-        LinkFormat.encode(LinkHello(identity, to: NodeID(9)), into: &writer)
+        LinkFormat.encode(hello, into: &writer)
+        let start = "415055534c494e4b" + numbers
         let common =
             "000000000000000a000000000000000b" + "0000000000000102" + "0000000000000003" + "fffe"
-        #expect(
-            hex(writer.array) == "415055534c494e4b" + "0004" + "0004" + "002c" + common
-                + "0000000000000009" + "0000")
-        #expect(
-            LinkFormat.hello(writer.bytes)
-                == .whole(LinkHello(identity, to: NodeID(9)), size: writer.count))
+        #expect(hex(writer.array) == "\(start)002c\(common)00000000000000090000")
+        #expect(LinkFormat.hello(writer.bytes) == .whole(hello, size: writer.count))
         writer.removeAll()
-        LinkFormat.encode(LinkWelcome(identity, .unknownNode), into: &writer)
-        #expect(hex(writer.array) == "415055534c494e4b" + "0004" + "0004" + "0023" + common + "04")
-        #expect(
-            LinkFormat.welcome(writer.bytes)
-                == .whole(LinkWelcome(identity, .unknownNode), size: writer.count))
+        LinkFormat.encode(welcome, into: &writer)
+        #expect(hex(writer.array) == "\(start)0023\(common)04")
+        #expect(LinkFormat.welcome(writer.bytes) == .whole(welcome, size: writer.count))
     }
 
     @Test("a later version's handshake may be longer, and a partial one is incomplete")

@@ -242,9 +242,9 @@ struct GroupTests {
         #expect(leased().map(\.token) == [1, 2, 3, 4])
         #expect(leave("anna") == 3)
         let moved = leased()
-        #expect(moved.map(\.text) == ["1"] && moved.first?.token != 1)
+        #expect(moved.map(\.text) == ["1"] && moved.first?.token == 2)
         credit("bert", token: 2, 0)
-        #expect(leased().map(\.text) == ["2"])
+        #expect(leased().map(\.text) == ["1", "2"])
         // Carl and Dora hold two messages each. They get another only after acknowledging one.
         _ = insert("5", incarnation)
         #expect(leased().isEmpty)

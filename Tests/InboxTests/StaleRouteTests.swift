@@ -27,6 +27,7 @@ struct StaleRouteTests {
         let host = InboxHarness()
         var anna = TestClient("anna")
         try anna.connect(host)
+        anna.credit(host)
         let subscribe = SubscribeCommand(
             session: anna.session, ownerEpoch: anna.epoch,
             subscriptions: [.init(filter: Array(filter.utf8), options: 0)])

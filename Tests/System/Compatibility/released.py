@@ -48,7 +48,8 @@ PLANT_RELEASE = HERE / "02dc78f8"
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
-CURRENT_FORMAT = "apus data 2\n"
+# Data from 0.4.0 on keeps its format until the upgrade is finalized. Older data has no active version, and gets this.
+NEWEST_FORMAT = "apus data 3\n"
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 
@@ -130,6 +131,7 @@ def check_interface(node, name, lists):
 
 
 def check(cluster, release, name, expected):
+    wanted = NEWEST_FORMAT if release == FIRST_RELEASE else (cluster.nodes[0].data / "format").read_text()
     compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
     # The later lists have fields of the tenant `plant`, which only one release's data has.
@@ -139,9 +141,9 @@ def check(cluster, release, name, expected):
         compare(access_steps(cluster), name, expected)
         print(f"{name}: the stored user, rules and ban apply")
     for node in cluster.nodes:
-        if (actual := (node.data / "format").read_text()) != CURRENT_FORMAT:
-            raise Failure(f"{name}: {node.data.name}/format says {actual!r}, expected {CURRENT_FORMAT!r}")
-    print(f"{name}: the format is '{CURRENT_FORMAT.strip()}'")
+        if (actual := (node.data / "format").read_text()) != wanted:
+            raise Failure(f"{name}: {node.data.name}/format says {actual!r}, expected {wanted!r}")
+    print(f"{name}: the format is '{wanted.strip()}'")
 
 
 def restore(binary, directory):
