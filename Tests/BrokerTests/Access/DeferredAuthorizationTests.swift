@@ -112,20 +112,17 @@ struct DeferredAuthorizationTests {
         let filters = [
             "slow/a", "slowly-denied/#", "failing/+", "a", "$share/g/denied/a", "silent/a",
         ]
-        for version in [ProtocolVersion.v5, .v311] {
-            let client = access.client("client-\(version)", version: version)
-            let packetID = client.subscribe(filters)
-            access.settle([client]) {
-                authoriser.respond(backwards: true)
-                return client.responses[packetID] != nil
-            }
-            let denied: ReasonCode = version == .v5 ? .notAuthorized : .unspecifiedError
-            let failed: ReasonCode =
-                version == .v5 ? .implementationSpecificError : .unspecifiedError
-            #expect(
-                client.responses[packetID]
-                    == [.grantedQoS2, denied, failed, .grantedQoS2, denied, failed])
+        let (client, older) = (access.client("client"), access.client("older", version: .v311))
+        let (packetID, olderID) = (client.subscribe(filters), older.subscribe(filters))
+        access.settle([client, older]) {
+            authoriser.respond(backwards: true)
+            return client.responses[packetID] != nil && older.link == nil
         }
+        let (denied, failed) = (ReasonCode.notAuthorized, ReasonCode.implementationSpecificError)
+        #expect(
+            client.responses[packetID]
+                == [.grantedQoS2, denied, failed, .grantedQoS2, denied, failed])
+        #expect(older.responses[olderID] == nil)
         #expect(access.count(.subActionDisallow) == 4)
         #expect(access.count(.accessControlError) == 4)
         #expect(authoriser.asked.contains(.subscribe(filter: "denied/a", qos: 2)))

@@ -53,7 +53,7 @@ struct UnreachableRangeTests {
         newer.send(ClientPackets.subscribe("x"))
         older.send(ClientPackets.subscribe("x", version: .v311))
         newer.expectResponses(.suback([0x83]))
-        older.expectResponses(.suback([0x80]))
+        older.expectResponses(.closed)
     }
 
     @Test("a rejected subscription receives nothing through another client's route")

@@ -55,10 +55,12 @@ extension Worker {
     func respond(_ task: SubscribeTask, _ session: SessionHandle) {
         let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
-        if !task.isSubscribe, hasFailed, version != .v5 {
-            // An MQTT 3.x UNSUBACK has no reason codes and would report success, so disconnect
-            // instead.
-            closeConnection(session, .disconnect(.inboxTransientError(reason: "unsubscribe")))
+        if hasFailed, version != .v5 {
+            // An MQTT 3.x UNSUBACK would report success, and a SUBACK a denial, which clients do
+            // not retry. After a disconnect they try again.
+            reportRefusedFilters(task, session)
+            let request = task.isSubscribe ? "subscribe" : "unsubscribe"
+            closeConnection(session, .disconnect(.inboxTransientError(reason: request)))
             return
         }
         let packet = SubackPacket(
