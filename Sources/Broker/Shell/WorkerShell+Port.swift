@@ -101,6 +101,8 @@ extension WorkerShell {
         access.permissions(for: client)
     }
 
+    var hasCurrentAccessRules: Bool { options.configurationStore.isCurrent }
+
     var authoriserEpoch: UInt64 { access.authoriserEpoch }
 
     func restrictedTenants(since epoch: UInt64) -> [TenantName]? {

@@ -212,7 +212,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     private func isLoginValid(
         _ client: ClientIdentity, _ options: Configuration.Authentication
     ) -> Bool {
-        switch client.login?.method ?? .anonymous {
+        if client.isFromOtherNode { return isRemoteLoginValid(client, options) }
+        return switch client.login?.method ?? .anonymous {
         case .password(let fingerprint):
             passwords.fingerprint(of: client.loginName) == fingerprint
         case .external(let grant): parts.withLock { $0.external.sources.contains(grant.source) }
@@ -221,6 +222,19 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
         case .certificate: options.order.contains(.certificate)
         case .anonymous: admitsAnonymous(client, options)
+        }
+    }
+
+    /// Another node may have other login methods, and other salts in its password file.
+    private func isRemoteLoginValid(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        switch client.login?.method ?? .anonymous {
+        case .password:
+            !options.order.contains(.password) || passwords.fingerprint(of: client.loginName) != nil
+        case .storedPassword(let fingerprint):
+            store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
+        case .anonymous, .certificate, .external: true
         }
     }
 

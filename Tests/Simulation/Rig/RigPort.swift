@@ -208,6 +208,8 @@ package final class RigPort: WorkerPort {
         authoriser?.permissions(for: client) ?? .everything
     }
 
+    package var hasCurrentAccessRules: Bool { true }
+
     package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
 
     package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {

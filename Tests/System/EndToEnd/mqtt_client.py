@@ -92,7 +92,8 @@ class Reader:
 class Client:
     """Connects and waits for CONNACK. A refusal raises nothing: check `code`.
 
-    `version` is 5 or 4 (MQTT 3.1.1). `will` is (topic, payload). `tls` is an `ssl.SSLContext`. `source` is a local
+    `version` is 5 or 4 (MQTT 3.1.1). `will` is (topic, payload) or (topic, payload, properties).
+    `tls` is an `ssl.SSLContext`. `source` is a local
     loopback address to connect from. Further keywords are CONNECT properties, named as in PROPERTIES. With
     `clean=False`, `session_expiry` defaults to an hour.
     """
@@ -112,7 +113,7 @@ class Client:
         body = prefixed("MQTT") + struct.pack("!BBH", version, flags, keep_alive)
         body += self._properties(properties) + prefixed(client_id)
         if will:
-            body += self._properties({}) + prefixed(will[0]) + prefixed(will[1])
+            body += self._properties(dict(*will[2:])) + prefixed(will[0]) + prefixed(will[1])
         self.send(CONNECT, body + b"".join(prefixed(field) for field in (user, password) if field is not None))
         reader = self.expect(CONNACK)
         self.session_present, self.code = bool(reader.read("B")), reader.read("B")

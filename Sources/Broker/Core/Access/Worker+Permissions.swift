@@ -161,8 +161,7 @@ extension Worker {
         }
     }
 
-    /// Drops the will of a connecting client if the rules deny it. A will that reaches the inbox is
-    /// published without another check if this node dies.
+    /// Drops the will of a connecting client if the rules deny it.
     func dropDeniedWill(_ session: SessionHandle) {
         guard session.pointee.access?.permissions != nil,
             let will = session.pointee.cold?.will.message,

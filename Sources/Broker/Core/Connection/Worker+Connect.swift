@@ -218,7 +218,9 @@ extension Worker {
         session.pointee.flags.insert(.owned)
         guard admitUnderMemoryPressure(response.hasRecord, session) else { return }
         guard let cold = session.pointee.cold else { return }
-        if session.pointee.windows.isStored || response.hasRecord || cold.will.message != nil {
+        if session.pointee.windows.isStored || response.hasRecord || cold.will.message != nil
+            || isWanted(.disconnected, session.pointee.tenant)
+        {
             attach(session, sentThrough: response.sentThrough)
         } else {
             finishConnect(session, sessionPresent: false)

@@ -17,7 +17,7 @@ extension Worker {
         let reason: DropReason =
             switch dropped.reason {
             case .messageExpired: .expired
-            case .sessionEnded, .sessionExpired: .sessionClosed
+            case .sessionEnded, .sessionExpired, .nodeLost: .sessionClosed
             case .queueFull, .queueNearlyFull: .overflow
             case .qos0Offline: .offlineQoS0
             case .groupEnded: .groupUnavailable
@@ -37,8 +37,11 @@ extension Worker {
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
             report(event, dropped, tenant, dropping: nil)
+        case .nodeLost:
+            let detail = "the client's node has died or restarted"
+            raise(.disconnected(reason: "NODE_LOST", detail: detail), dropped, tenant)
         case .sessionExpired:
-            raiseSessionExpired(tenant, clientID: dropped.session.clientID, user: dropped.principal)
+            raise(.sessionExpired, dropped, tenant)
             report(.expired(sessionID: sessionID), dropped, tenant, dropping: reason)
             report(stop, dropped, tenant, dropping: nil)
         case .sessionEnded:

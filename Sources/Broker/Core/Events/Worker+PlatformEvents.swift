@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 
@@ -8,7 +9,7 @@ extension Worker {
     /// Returns this turn's platform events.
     package func takePlatformEvents() -> [PlatformEvent] { events.platform.take() }
 
-    private func isWanted(_ type: PlatformEventType, _ tenant: TenantSlot) -> Bool {
+    func isWanted(_ type: PlatformEventType, _ tenant: TenantSlot) -> Bool {
         guard tenant.index >= 0, Int(tenant.index) < tenants.count else { return false }
         return tenants[tenant].pointee.settings.eventTopicsEnabled
             || options.platformEvents.isWantedByWebhooks(type)
@@ -64,12 +65,15 @@ extension Worker {
         raise(task.isSubscribe ? .subscribed(filters) : .unsubscribed(filters), session)
     }
 
-    func raiseSessionExpired(_ tenant: TenantSlot, clientID: [UInt8], user: [UInt8]) {
-        guard isWanted(.sessionExpired, tenant) else { return }
+    /// Raises an event that an inbox has reported.
+    func raise(_ detail: PlatformEvent.Detail, _ report: InboxDroppedMessage, _ tenant: TenantSlot)
+    {
         let subject = EventSubject(
-            user: String(decoding: user, as: UTF8.self),
-            clientID: String(decoding: clientID, as: UTF8.self), peer: "")
-        events.platform.append(platformEvent(tenant, subject, .sessionExpired))
+            user: String(decoding: report.principal, as: UTF8.self),
+            clientID: String(decoding: report.session.clientID, as: UTF8.self), peer: "")
+        var event = platformEvent(tenant, subject, detail)
+        event.connection = report.ownerEpoch?.rawValue
+        if isWanted(event.type, tenant) { events.platform.append(event) }
     }
 
     /// Counts and reports dropped messages. Every drop goes through this function.

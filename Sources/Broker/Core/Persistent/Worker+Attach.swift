@@ -24,6 +24,13 @@ extension Worker {
             limits: tenants.queuePolicy(session.pointee.tenant).storedLimits,
             sentThrough: sentThrough,
             will: cold.will.stored(of: session, tenant: name.tenant, at: messageTime))
+        if sendBuffer.versions.active >= .isolation {
+            command.isTracked = isWanted(.disconnected, session.pointee.tenant)
+            if var will = command.will {
+                WillEnvelope.wrap(&will, of: identity(session), on: address.node)
+                command.will = will
+            }
+        }
         if command.expirySeconds > 0 {
             command.isNewRefused = !cold.reservation.reserve(
                 for: session.pointee.tenant, in: tenants, now: now)

@@ -65,25 +65,47 @@ extension Worker {
         }
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
-        ready.record.withUnsafeBytes { record in
+        let will = ready.isWill ? WillEnvelope(ready.record) : nil
+        if will?.hasIdentity == true, !port.hasCurrentAccessRules { return putBack(task) }
+        ready.record.withUnsafeBytes { stored in
+            let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)
-            if ready.isWill {
+            if let will {
                 message.publishedAt = messageTime
-                reportWill(message, ready.publisher)
+                guard admitWill(message, will, of: ready.publisher.clientID) else {
+                    finishOutbox(task, .noMatchingSubscribers)
+                    return outboxFannedOut(task)
+                }
             }
             publish(&message, .outbox(task))
         }
     }
 
-    private func reportWill(_ message: borrowing Message, _ publisher: SessionName) {
-        let topic = message.topicText
+    /// Authorizes and reports a will that is due. Returns false if the will is dropped.
+    private func admitWill(
+        _ message: borrowing Message, _ will: WillEnvelope, of clientID: [UInt8]
+    ) -> Bool {
+        let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
         let qos = Int(message.qos.rawValue)
-        let size = message.payload.count
-        events.report(.willDisted, message.tenant) {
-            record(message.tenant, publisher.clientID) {
-                .publish(.willDisted(topic: topic, qos: qos, size: size))
+        let verdict = will.verdict(
+            on: .publish(topic: topic, qos: message.qos.rawValue, retain: message.retain),
+            tenant: tenants[tenant].pointee.name, clientID: clientID, node: address.node, port)
+        switch verdict {
+        case .allowed: break
+        case .failed where tenants[tenant].pointee.settings.bypassPermissionCheckError: break
+        case .denied(let cause), .failed(let cause):
+            let reason = DropReason.noPubPermission
+            countDrop(reason, kind: .willDistError, tenant) {
+                record(tenant, clientID, because: EventCause(cause)) {
+                    .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
+                }
             }
+            return false
         }
+        events.report(.willDisted, tenant) {
+            record(tenant, clientID) { .publish(.willDisted(topic: topic, qos: qos, size: size)) }
+        }
+        return true
     }
 
     /// Called when all inserts of the message are proposed. Starts the source's next message.

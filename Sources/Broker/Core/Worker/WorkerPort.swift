@@ -63,6 +63,8 @@ package protocol WorkerPort: AnyObject {
     func ticketSecretsReceived(_ encoded: RawSpan)
     /// Returns a client's permissions.
     func permissions(for client: ClientIdentity) -> Permissions
+    /// False until a node that has just started has the cluster's users, rules and bans.
+    var hasCurrentAccessRules: Bool { get }
     /// Increases when the access rules change.
     var authoriserEpoch: UInt64 { get }
     /// The tenants whose rules have changed since `authoriserEpoch` was `epoch`, or nil for all.

@@ -350,6 +350,8 @@ package struct InboxDroppedMessage: Equatable, Sendable {
     package var count: UInt32
     /// The principal that the session belongs to.
     package var principal: [UInt8]
+    /// The connection that has ended. Only the reason `nodeLost` has one.
+    package var ownerEpoch: OwnerEpoch?
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> InboxDroppedMessage? {
         var fields = FieldReader(bytes)
@@ -358,9 +360,10 @@ package struct InboxDroppedMessage: Equatable, Sendable {
         guard let reason = InboxDropReason(rawValue: fields.u8()) else { return nil }
         let count = fields.u32()
         let principal = fields.bytes16()
-        return fields.isComplete
-            ? InboxDroppedMessage(
-                session: session, reason: reason, count: count, principal: principal) : nil
+        let epoch = reason == .nodeLost ? OwnerEpoch(fields.u64()) : nil
+        guard fields.isComplete else { return nil }
+        return InboxDroppedMessage(
+            session: session, reason: reason, count: count, principal: principal, ownerEpoch: epoch)
     }
 }
 

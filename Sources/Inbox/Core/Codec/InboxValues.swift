@@ -189,11 +189,13 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     case mailboxFull = 6
     /// A warning: nothing was dropped yet, and the count is that of the queued messages.
     case queueNearlyFull = 7
+    /// Nothing was dropped: the session's connection has ended with its node.
+    case nodeLost = 9
 
     /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
-        case .notAuthorized: false
+        case .notAuthorized, .nodeLost: false
         case .sessionEnded, .sessionExpired: true
         case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull,
             .queueNearlyFull:

@@ -19,6 +19,9 @@ package struct AttachCommand: Equatable, Sendable {
     /// The tenant has reached its limit of persistent sessions, so only an existing one can be
     /// resumed.
     package var isNewRefused = false
+    /// The connection gets a record even without a will or a persistent session, so that its end is
+    /// reported if its node dies. Set from `ClusterVersion.isolation`.
+    package var isTracked = false
     /// Taken from the claim's response. Entries up to this sequence number may have been sent
     /// before and get DUP.
     package var sentThrough: UInt64
@@ -48,8 +51,8 @@ package struct AttachCommand: Equatable, Sendable {
         writer.append(bigEndian: ownerEpoch.rawValue)
         writer.append(address: address)
         writer.append(bigEndian: connectionToken)
-        writer.append(
-            (cleanStart ? 1 : 0) | (will == nil ? 0 : 2) | (isNewRefused ? 4 : 0))
+        let flags: UInt8 = (cleanStart ? 1 : 0) | (will == nil ? 0 : 2) | (isNewRefused ? 4 : 0)
+        writer.append(flags | (isTracked ? 8 : 0))
         writer.append(bigEndian: expirySeconds)
         limits.encode(into: &writer)
         writer.append(bigEndian: tenantSessionsMax)
@@ -69,6 +72,7 @@ package struct AttachCommand: Equatable, Sendable {
         let flags = fields.u8()
         cleanStart = flags & 1 != 0
         isNewRefused = flags & 4 != 0
+        isTracked = flags & 8 != 0
         expirySeconds = fields.u32()
         limits = QueueLimits(&fields)
         tenantSessionsMax = fields.u32()

@@ -26,7 +26,8 @@ extension InboxMachine {
             }
         }
         result.isStored = command.expirySeconds > 0 || result.isSessionPresent
-        if result.isStored || command.will != nil {
+        let isTracked = command.isTracked && position.version >= .isolation
+        if result.isStored || command.will != nil || isTracked {
             if index < 0 { index = create(command.session, .residue) }
             take(index, command, result, position, output)
         } else if index >= 0 {

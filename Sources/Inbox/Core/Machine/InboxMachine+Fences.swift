@@ -105,6 +105,7 @@ extension InboxMachine {
         guard connection.address.node == fence.node, connection.epoch <= fence.epoch else {
             return hadIntents
         }
+        reportDropped(index, .nodeLost, 1, output)
         // It is unknown which entries were sent, so assume that all of them were.
         _ = disconnect(
             index, .connectionLost, sentThrough: session.pointee.nextSequence - 1, position, output)

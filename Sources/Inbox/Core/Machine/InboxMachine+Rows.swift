@@ -249,6 +249,7 @@ extension InboxMachine {
             writer.append(reason.rawValue)
             writer.append(bigEndian: UInt32(clamping: count))
             writer.append(lengthPrefixed16: [UInt8](sessions[index].pointee.bytes.principal))
+            if reason == .nodeLost { writer.append(bigEndian: sessions[index].pointee.ownerEpoch) }
         }
     }
 }

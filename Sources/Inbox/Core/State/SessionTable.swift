@@ -13,7 +13,8 @@ struct Session: ~Copyable {
         /// expired.
         case residue = 0
         case stored = 1
-        /// A transient session with a will. The record is kept while the session has an owner.
+        /// A transient session that has a will or is tracked. The record is kept while the session
+        /// has an owner.
         case willOnly = 2
         /// The inbox of a shared group.
         case group = 3
