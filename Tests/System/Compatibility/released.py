@@ -48,7 +48,7 @@ PLANT_RELEASE = HERE / "02dc78f8"
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
-# Data from 0.4.0 on keeps its format until the upgrade is finalized. Older data has no active version, and gets this.
+# Data from 0.4.0 on keeps its format until the upgrade is finalized. Older data and a restored backup get this.
 NEWEST_FORMAT = "apus data 3\n"
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
@@ -131,7 +131,8 @@ def check_interface(node, name, lists):
 
 
 def check(cluster, release, name, expected):
-    wanted = NEWEST_FORMAT if release == FIRST_RELEASE else (cluster.nodes[0].data / "format").read_text()
+    is_new_cluster = release == FIRST_RELEASE or name.endswith("/backup")
+    wanted = NEWEST_FORMAT if is_new_cluster else (cluster.nodes[0].data / "format").read_text()
     compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
     # The later lists have fields of the tenant `plant`, which only one release's data has.
