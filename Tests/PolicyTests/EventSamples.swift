@@ -101,6 +101,8 @@ let eventSamples: [(name: String, event: Event)] = [
     ("SESSION_TAKEN_OVER", .session(.takenOver(sessionID: "x"))),
     ("SESSION_EXPIRED", .session(.expired(sessionID: "x"))),
     ("SLOW_CONSUMER", .session(.slowConsumer(queuedMessages: 1, queuedBytes: 1))),
+    ("QUEUE_NEARLY_FULL", .session(.queueNearlyFull(queuedMessages: 1))),
+    ("SUBSCRIBER_ISOLATED", .session(.subscriberIsolated(seconds: 1))),
     ("MESSAGE_DROPPED", .session(.messageDropped(topic: "x", qos: 1, reason: .overflow))),
     ("RETAINED_DROPPED", .session(.retainedDropped(topic: "x", reason: .overflow))),
     ("STALE_SERVED", .node(.staleServed(topic: "x"))),

@@ -63,7 +63,10 @@ struct IsolationTests {
 
     private static func rig(_ more: [String: String] = [:], nodes: Int = 1) throws -> SettingRig {
         let all = settings.merging(more) { $1 }
-        let rig = try SettingRig(all, workers: nodes == 1 ? 3 : 1) { $0.nodes = nodes }
+        let rig = try SettingRig(all, workers: nodes == 1 ? 3 : 1) {
+            $0.nodes = nodes
+            $0.versions = Array(repeating: .supported, count: nodes)
+        }
         if nodes > 1 { #expect(rig.settle(8_000) { (0..<nodes).allSatisfy(rig.rig.isServing) }) }
         return rig
     }

@@ -207,7 +207,8 @@ extension EventRow {
             "[event subscriberIsolated] a stalled subscriber keeps messages from another",
             .session(.subscriberIsolated(seconds: 300)),
             settings: [
-                "SessionInboxSize": "4", "MaxSendWindow": "1", "SlowConsumerBudgetSeconds": "0",
+                "SessionInboxSize": "4", "MaxSendWindow": "1", "MinSendPerSec": "1",
+                "SlowConsumerBudgetSeconds": "0",
             ],
             play: { stage in
                 let (client, fast) = (stage.client("client", user: "user"), stage.client("fast"))

@@ -65,6 +65,8 @@ package final class SimulationRun {
         random = SeededRandom(seed: seed ^ 0xAC70)
         var parts = RigOptions()
         parts.nodes = options.nodes
+        // The other seeds stay at the oldest version, like an upgrade that is not finalized.
+        if seed % 7 != 0 { parts.versions = Array(repeating: .supported, count: options.nodes) }
         parts.votersMax = options.votersMax
         parts.copiesMax = options.copiesMax
         parts.mimicsShell = options.nodes > 1
