@@ -101,8 +101,6 @@ let eventSamples: [(name: String, event: Event)] = [
     ("SESSION_TAKEN_OVER", .session(.takenOver(sessionID: "x"))),
     ("SESSION_EXPIRED", .session(.expired(sessionID: "x"))),
     ("SLOW_CONSUMER", .session(.slowConsumer(queuedMessages: 1, queuedBytes: 1))),
-    ("QUEUE_NEARLY_FULL", .session(.queueNearlyFull(queuedMessages: 1))),
-    ("SUBSCRIBER_ISOLATED", .session(.subscriberIsolated(seconds: 1))),
     ("MESSAGE_DROPPED", .session(.messageDropped(topic: "x", qos: 1, reason: .overflow))),
     ("RETAINED_DROPPED", .session(.retainedDropped(topic: "x", reason: .overflow))),
     ("STALE_SERVED", .node(.staleServed(topic: "x"))),
@@ -144,6 +142,8 @@ let eventSamples: [(name: String, event: Event)] = [
     ("REPLICA_DIVERGED", .node(.verification(.diverged(range: "x", node: 1, logIndex: 1)))),
     ("REPLICA_DAMAGED", .node(.verification(.damaged(range: "x", node: 1)))),
     ("RANGE_UNRESOLVED", .node(.verification(.unresolved(range: "x", nodes: [1])))),
+    ("QUEUE_NEARLY_FULL", .session(.queueNearlyFull(queuedMessages: 1))),
+    ("SUBSCRIBER_ISOLATED", .session(.subscriberIsolated(seconds: 1))),
 ]
 
 private let member = ClusterEvent.Member(id: 1, name: "x", address: "x")

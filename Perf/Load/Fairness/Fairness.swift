@@ -115,8 +115,12 @@ package struct Fairness {
         administrator?.finish(observer)
         findings.aggressor = aggressor?.finish(observer)
         victim.pause(Self.publishers)
-        waitForAll(victim)
-        victim.wait(options.stallMax) { victim.counters.unacknowledged == 0 }
+        // A sample waits for the loops, which publish until they have handled the pause.
+        _ = victim.takeSample()
+        victim.wait(options.stallMax) {
+            let counters = victim.counters
+            return counters.unacknowledged == 0 && counters.received >= counters.sent
+        }
         if own.storesSessions, let warning = opening.forget(Self.subscribers) {
             observer.began(warning)
         }
