@@ -10,7 +10,7 @@ import Policy
 /// Every worker of the cluster has a copy, so a budget outlasts reconnects and changes of node. The
 /// worker that charges tells the others, and they keep the higher value. Bounded by
 /// `IsolationLimits.budgetsPerTenant`.
-struct DelayBudgets {
+struct DelayBudgets: ~Copyable {
     /// What the other workers learn about one subscriber.
     struct Balance: Equatable {
         var used: Duration

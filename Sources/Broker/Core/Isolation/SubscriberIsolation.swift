@@ -5,7 +5,7 @@ import Policy
 
 /// A worker's state of the `isolate` policy. `Worker+Isolation` describes how its parts work
 /// together.
-struct SubscriberIsolation {
+struct SubscriberIsolation: ~Copyable {
     /// How the queue of a persistent session or group treats a message that does not fit.
     enum Treatment: CaseIterable {
         case standard
@@ -31,12 +31,6 @@ struct SubscriberIsolation {
             lastMiss?.key.tenant == publish.source?.tenant
         else { return nil }
         return lastMiss.take()
-    }
-
-    /// Whether all stored queues of the tenant get the standard treatment.
-    @inline(__always)
-    func treatsAlike(_ tenant: TenantSlot, _ policy: SessionQueuePolicy, now: Instant) -> Bool {
-        !policy.hasEssentialSubscribers && !budgets.hasIsolated(in: tenant, now: now)
     }
 
     func treatment(

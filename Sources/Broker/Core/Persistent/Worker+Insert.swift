@@ -15,7 +15,10 @@ extension Worker {
     ) {
         let policy = tenants.queuePolicy(message.tenant)
         var terms = insertTerms(message.tenant, progress)
-        if !terms.isAwaited || isolation.treatsAlike(message.tenant, policy, now: now) {
+        let treatsAlike =
+            !policy.hasEssentialSubscribers
+            && !isolation.budgets.hasIsolated(in: message.tenant, now: now)
+        if treatsAlike || !terms.isAwaited {
             return store(
                 &message, receivers, source, terms, &progress, returning: returned, round: round)
         }

@@ -6,45 +6,84 @@ import Policy
 /// Owned by one worker. The owner bounds the number of elements. A tenant is in the rotation only
 /// while it has an element.
 struct TenantRotation<Element> {
+    /// A queue that keeps its storage when it becomes empty.
+    private struct Line<Item> {
+        private var items: ContiguousArray<Item?> = []
+        private var head = 0
+
+        var count: Int { items.count - head }
+
+        subscript(position: Int) -> Item? { items[head + position] }
+
+        mutating func append(_ item: Item) { items.append(item) }
+
+        mutating func popFirst() -> Item? {
+            guard count > 0 else { return nil }
+            let item = items[head].take()
+            head += 1
+            if head >= count {
+                items.removeFirst(head)
+                head = 0
+            }
+            return item
+        }
+    }
+
     /// The elements of one tenant.
     private final class Queue {
         let tenant: TenantSlot
-        var elements: ArraySlice<Element> = []
+        var elements = Line<Element>()
 
         init(_ tenant: TenantSlot) { self.tenant = tenant }
     }
 
+    /// The only element, if it was added to an empty rotation. That usual case needs no queue.
+    private var only: (element: Element, tenant: TenantSlot)?
     /// The queue that is served next comes first.
-    private var queues: ArraySlice<Queue> = []
+    private var queues = Line<Queue>()
     private var byTenant: [TenantSlot: Queue] = [:]
     private(set) var count = 0
 
     var isEmpty: Bool { count == 0 }
 
-    func contains(_ tenant: TenantSlot) -> Bool { count > 0 && byTenant[tenant] != nil }
+    func contains(_ tenant: TenantSlot) -> Bool {
+        count > 0 && (only?.tenant == tenant || byTenant[tenant] != nil)
+    }
 
     func forEachTenant(_ body: (TenantSlot) -> Void) {
-        for queue in queues { body(queue.tenant) }
+        if let tenant = only?.tenant { body(tenant) }
+        for position in 0..<queues.count {
+            if let queue = queues[position] { body(queue.tenant) }
+        }
     }
 
     mutating func append(_ element: Element, for tenant: TenantSlot) {
+        if let first = only.take() { enqueue(first.element, for: first.tenant) }
+        if isEmpty { only = (element, tenant) } else { enqueue(element, for: tenant) }
+        count += 1
+    }
+
+    private mutating func enqueue(_ element: Element, for tenant: TenantSlot) {
         let queue = byTenant[tenant] ?? Queue(tenant)
-        if queue.elements.isEmpty {
+        if queue.elements.count == 0 {
             byTenant[tenant] = queue
             queues.append(queue)
         }
         queue.elements.append(element)
-        count += 1
     }
 
     /// Removes and returns the oldest element of the next tenant that `isEligible`.
     mutating func next(
         where isEligible: (TenantSlot) -> Bool = { _ in true }
     ) -> (element: Element, tenant: TenantSlot)? {
+        if let tenant = only?.tenant, isEligible(tenant) {
+            count = 0
+            return only.take()
+        }
         for _ in 0..<queues.count {
-            let queue = queues.removeFirst()
+            guard let queue = queues.popFirst() else { break }
             let element = isEligible(queue.tenant) ? queue.elements.popFirst() : nil
-            if queue.elements.isEmpty { byTenant[queue.tenant] = nil } else { queues.append(queue) }
+            if queue.elements.count == 0 { byTenant[queue.tenant] = nil } else { queues.append(queue) }
             guard let element else { continue }
             count -= 1
             return (element, queue.tenant)

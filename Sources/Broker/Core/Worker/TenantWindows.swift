@@ -67,6 +67,7 @@ struct TenantWindows<Waiter> {
 
     /// Removes and returns a waiter whose tenant has room, taking the tenants in rotation.
     mutating func next(now: Instant) -> Waiter? {
+        guard hasWaiters else { return nil }
         let next = waiters.next { [accounts, limit] tenant in
             let account = accounts[Int(tenant.index)]
             return account.used < limit || account.opensAt <= now

@@ -48,6 +48,8 @@ package struct LinkQueue: ~Copyable {
     /// The number of unacknowledged bytes.
     package private(set) var byteCount = 0
     package private(set) var stream: UInt64
+    /// The bytes that the last acknowledgement freed. The next burst is expected to be as large.
+    private var lastFreed = 0
 
     package init(stream: UInt64) { self.stream = stream }
 
@@ -77,7 +79,7 @@ package struct LinkQueue: ~Copyable {
     }
 
     private mutating func chunkWithRoom(_ size: Int) -> Int {
-        var capacity = Self.chunkMin
+        var capacity = min(max(lastFreed, Self.chunkMin), Self.chunkMax)
         if !chunks.isEmpty {
             let last = chunks[chunks.count - 1]
             if last.room >= size { return chunks.count - 1 }
@@ -135,7 +137,9 @@ package struct LinkQueue: ~Copyable {
         else { return false }
         guard number > streams[stream].confirmed else { return true }
         streams[stream].confirmed = number
+        let before = byteCount
         trim()
+        lastFreed = before - byteCount
         return true
     }
 
