@@ -234,6 +234,10 @@ extension LoadWorker {
         state.pointee.scratch.removeAll()
         state.pointee.scratch.append(bigEndian: 0 as UInt16)
         publishing.topic.write(values, &state.pointee.random, into: &state.pointee.scratch)
+        if group.topicsEach > 1 {
+            let number = publisher.pointee.sequence % group.topicsEach
+            state.pointee.scratch.append(TopicCounter.level(of: number))
+        }
         state.pointee.scratch.patch(
             bigEndian: UInt16(clamping: state.pointee.scratch.count - 2), at: 0)
         let topic = state.pointee.scratch.bytes

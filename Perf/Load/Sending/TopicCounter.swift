@@ -7,6 +7,12 @@ enum TopicCounter {
     /// The last level of the topic in a template.
     static let level = Array(("/" + String(repeating: "0", count: digits)).utf8)
 
+    /// The last level of the topic with this number.
+    static func level(of number: UInt32) -> [UInt8] {
+        let text = Array(String(number).utf8)
+        return Array(level.dropLast(text.count)) + text
+    }
+
     /// Writes the digits of `number` so that they end just before `end`.
     @inline(__always)
     static func write(_ number: UInt32, before end: UnsafeMutableRawPointer) {
