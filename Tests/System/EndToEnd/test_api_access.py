@@ -122,6 +122,15 @@ class AccessTests(harness.ClusterTest):
         query = [CALLS[operation["operationId"]].query, "tenant=acme" if "tenant" in names else ""]
         return (path.format_map(PATH_VALUES) + "?" + "&".join(filter(None, query))).rstrip("?")
 
+    def check_unlocked(self, method, target, call, key, is_allowed):
+        """Tries a tenant's key while the record does not exist, and then lets the administrator write it again."""
+        records = ["/rules?"] if method == "put" else ["/bans?client=x&", "/bans?client=y&"]
+        for record in records:
+            self.node.api("DELETE", record + "tenant=acme")
+        status = self.node.request(method.upper(), target, call.body, key=key).status
+        self.assertIn(status, (200, 201) if is_allowed else (403,), target)
+        self.node.request(method.upper(), target, call.body)
+
     def test_the_document_states_the_role_and_scope_of_every_operation(self):
         stated = {one["operationId"]: (one.get("x-role"), one.get("x-scope")) for _, _, one in self.operations}
         self.assertEqual(stated, {name: call[:2] for name, call in CALLS.items()})
@@ -134,6 +143,10 @@ class AccessTests(harness.ClusterTest):
             for (role, tenant), key in self.keys.items():
                 tenants = {"anyKey": [None, "acme", "other"], "tenant": [None, "acme"], "cluster": [None]}[call.scope]
                 is_allowed = ROLES.index(role) >= ROLES.index(call.role) and tenant in tenants
+                # The first request has locked the record.
+                if tenant and operation["operationId"] in ("putRules", "createBan", "importBans"):
+                    self.check_unlocked(method, target, call, key, is_allowed)
+                    is_allowed = False
                 expectations.append((key, call.status if is_allowed else 403))
             wrong = []
             for key, status in expectations:
