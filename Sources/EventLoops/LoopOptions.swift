@@ -40,7 +40,7 @@ package struct LoopOptions: Sendable {
     package var readSize = 256 * 1024
     /// The bytes read per turn from all connections together that have more input than one read
     /// takes. They are served in rotation.
-    package var busyBytesPerTurn = 1024 * 1024
+    package var busyBytesPerTurn = 512 * 1024
     /// The maximum number of bytes written to one connection per turn.
     package var writeMax = 1024 * 1024
     /// The default limit on a connection's unconsumed input, until the handler sets its own.

@@ -29,7 +29,7 @@ struct InputScheduler {
     private var waitingForRoutes: [SessionRef] = []
     var mail: MailBackpressure
     /// The filters that are being changed, and the connections whose next packet changes more.
-    var subscribing = TenantWindows<SessionRef>(limit: WorkerLimits.subscribingFiltersMax)
+    var subscribing = TenantWindows<SubscriptionWork>(limit: WorkerLimits.subscribingFiltersMax)
 
     init(turnDeliveries: Int, node: NodeID) {
         mail = MailBackpressure(node: node)

@@ -21,7 +21,7 @@ extension Worker {
     func delaysSubscriptionChange(_ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
         if session.pointee.phase == .live, !input.subscribing.hasRoom(tenant), beginYield(session) {
-            input.subscribing.wait(session.ref, of: tenant, now: now)
+            input.subscribing.wait(.packet(session.ref), of: tenant, now: now)
             return true
         }
         guard hasUnroutedPublishes(session), beginYield(session) else { return false }
@@ -34,8 +34,12 @@ extension Worker {
         if packetOrder.hasWaiting { resumeOrderedInput() }
         var left = WorkerLimits.windowResumedPerTurn
         while input.subscribing.hasWaiters, left > 0, let next = input.subscribing.next(now: now) {
-            left -= 1
-            withSession(next) { session in resumeInput(session, from: .yield) }
+            switch next {
+            case .packet(let ref):
+                left -= 1
+                withSession(ref) { session in resumeInput(session, from: .yield) }
+            case .removal(let vacated): if !removeRoute(vacated) { left -= 1 }
+            }
         }
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
     }

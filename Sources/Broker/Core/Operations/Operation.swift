@@ -25,7 +25,7 @@ enum Operation {
     case route(SubscribeTask, entry: Int)
     /// Removes a route after its last session has gone. No client waits for the result. The case is
     /// indirect so that its payload does not enlarge every `Operation`.
-    indirect case routeRemoval(FilterTable.Vacated)
+    indirect case routeRemoval(FilterTable.Vacated, WindowCharge)
     /// Applies the route changes of an inbox's intents. The session may no longer exist.
     case intentRoute(IntentTask)
     case intentsCompleted(IntentTask)

@@ -133,7 +133,9 @@ extension Worker {
         case .sessionSubscriptions(let ref, let skip):
             if isDone { subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
-        case .routeRemoval(let vacated): if !isDone { removeRouteLater(vacated) }
+        case .routeRemoval(let vacated, var charge):
+            input.subscribing.release(&charge)
+            if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task):
             // Retry only if the command was not proposed. A proposed command still reaches its
             // range.

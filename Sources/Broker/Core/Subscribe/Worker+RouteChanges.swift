@@ -45,10 +45,14 @@ extension Worker {
     /// retried.
     @discardableResult
     func removeRoute(_ vacated: FilterTable.Vacated) -> Bool {
-        let tenant = tenants.name(of: TenantSlot(Int32(vacated.tenant)))
-        let route = transientRoute(tenant, vacated.filter, vacated.token)
-        let accepted = changeRoute(route, .routeRemoval(vacated)) { $0.remove(route) }
-        if !accepted { removeRouteLater(vacated) }
+        let tenant = TenantSlot(Int32(vacated.tenant))
+        let route = transientRoute(tenants.name(of: tenant), vacated.filter, vacated.token)
+        var charge = input.subscribing.charge(1, to: tenant)
+        let accepted = changeRoute(route, .routeRemoval(vacated, charge)) { $0.remove(route) }
+        if !accepted {
+            input.subscribing.release(&charge)
+            removeRouteLater(vacated)
+        }
         return accepted
     }
 

@@ -106,8 +106,14 @@ extension Worker {
         if let filter = filters.filter(slot: slot)?.filter {
             giveBackSubscription([UInt8](filter), session)
         }
-        if case .last(let vacated) = filters.remove(session: session.index, slot: slot) {
+        guard case .last(let vacated) = filters.remove(session: session.index, slot: slot) else {
+            return
+        }
+        // The route of a group's member attracts messages until it is removed.
+        if vacated.isMember || input.subscribing.hasRoom(session.pointee.tenant) {
             removeRoute(vacated)
+        } else {
+            input.subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
         }
     }
 

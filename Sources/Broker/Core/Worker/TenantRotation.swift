@@ -83,7 +83,11 @@ struct TenantRotation<Element> {
         for _ in 0..<queues.count {
             guard let queue = queues.popFirst() else { break }
             let element = isEligible(queue.tenant) ? queue.elements.popFirst() : nil
-            if queue.elements.count == 0 { byTenant[queue.tenant] = nil } else { queues.append(queue) }
+            if queue.elements.count == 0 {
+                byTenant[queue.tenant] = nil
+            } else {
+                queues.append(queue)
+            }
             guard let element else { continue }
             count -= 1
             return (element, queue.tenant)

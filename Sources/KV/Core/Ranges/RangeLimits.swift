@@ -43,7 +43,7 @@ package enum RangeLimits {
     package static let openReadsMax = 4_096
 
     /// Commands applied by one host in one turn, over all its ranges.
-    package static let appliedPerTurn = 8_192
+    package static let appliedPerTurn = 2_048
     /// The entries that the queries of one turn may visit before their pages are shortened.
     package static let searchVisitsPerTurn = 8_192
     /// A batch counts against `appliedPerTurn` as at least one command per this many changed pairs,
