@@ -35,6 +35,17 @@ struct RangeClockTests {
         #expect(time == Self.wall(109 * Self.minute))
     }
 
+    @Test(
+        "range time does not go back if a new leader has learned it from a delayed entry",
+        arguments: [0, 3_000, 600_000] as [UInt64])
+    func delayedEntry(ahead: UInt64) {
+        var clock = RangeClock()
+        let (now, hostTime) = (Self.instant(2_000), Self.wall(ahead + 2_000))
+        clock.observeOwnEpoch(Self.wall(0), at: now, hostTime)
+        clock.takeOver(from: Self.wall(0), ownLead: ahead, at: now, hostTime)
+        #expect(clock.time(at: now, hostTime) == Self.wall(2_000))
+    }
+
     @Test("range time includes the period during which all nodes were down")
     func off() {
         var clock = RangeClock()

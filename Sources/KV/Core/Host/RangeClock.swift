@@ -20,6 +20,8 @@ package struct RangeClock {
     /// Milliseconds.
     private static var slewInterval: UInt64 { 1_000 }
     private static var slewDivisor: UInt64 { 100 }
+    /// The milliseconds by which an election or a partition delays an entry.
+    private static var entryDelays: ClosedRange<Int64> { 250...5_000 }
 
     /// The range time minus the host time, in milliseconds.
     private var lead: Int64 = 0
@@ -79,6 +81,12 @@ package struct RangeClock {
     ) {
         let knowsNothing = !isInformed && !hasLed && lead == 0
         if knowsNothing, ownLead > 0 { (lead, slewedAt) = (-Int64(clamping: ownLead), now) }
+        // The only entry that has informed this replica may have been delayed. If that explains the
+        // distance to the majority's clocks, follow them: the range's time would otherwise go back.
+        let majority = -Int64(clamping: ownLead)
+        if isInformed, !hasLed, Self.entryDelays.contains(majority &- lead) {
+            (lead, slewedAt) = (majority, now)
+        }
         hasLed = true
         advance(from: time, at: now, hostTime)
     }
