@@ -50,7 +50,9 @@ struct YAMLParser {
         _ = try next()
         let following = try next()
         guard following.type == YAML_STREAM_END_EVENT else {
-            throw Failure(line: following.line, problem: "is not YAML: but found another document")
+            throw Failure(
+                line: following.line,
+                problem: "is not YAML: but found another document; remove '---'")
         }
         return root
     }
@@ -93,14 +95,14 @@ struct YAMLParser {
 
     /// Of several repeated keys, reports the first in alphabetical order.
     private static func checkUnique(_ keys: [YAMLNode]) throws(Failure) {
-        var firstLines: [String: Int] = [:]
+        var firstLines: [[UInt8]: Int] = [:]
         var repeated: (name: String, first: Int, second: Int)?
         for key in keys {
             guard let name = key.scalar?.text else { continue }
-            if let first = firstLines[name] {
+            if let first = firstLines[Array(name.utf8)] {
                 if repeated.map({ name < $0.name }) ?? true { repeated = (name, first, key.line) }
             } else {
-                firstLines[name] = key.line
+                firstLines[Array(name.utf8)] = key.line
             }
         }
         guard let (name, first, second) = repeated else { return }
@@ -140,6 +142,12 @@ struct YAMLParser {
         let linesBefore =
             state.error == YAML_READER_ERROR
             ? input.prefix(state.problem_offset).count { $0 == 0x0A } : state.problem_mark.line
-        return Failure(line: linesBefore + 1, problem: "is not YAML: " + String(cString: problem))
+        var text = "is not YAML: " + String(cString: problem)
+        if state.error != YAML_READER_ERROR {
+            let start = state.context == nil ? linesBefore : state.context_mark.line
+            text += "; check the indentation, quotes and brackets from line \(start + 1) on, "
+            text += "and quote values that contain [, { or ': '"
+        }
+        return Failure(line: linesBefore + 1, problem: text)
     }
 }

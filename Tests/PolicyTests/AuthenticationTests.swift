@@ -26,6 +26,8 @@ struct AuthenticationTests {
         #expect(rule.principal("acme/alice", request).tenant.text == "acme")
         rule.fromCertificate = .organization
         #expect(rule.principal("acme/alice", request).tenant.text == "works")
+        #expect(rule.principal("acme/alice", request).user == "acme/alice")
+        #expect(rule.principal("works/alice", request).user == "alice")
         rule.fromUsername = false
         #expect(rule.principal("acme/alice", request).user == "acme/alice")
     }

@@ -61,6 +61,8 @@ import Testing
             ("acme/" + Self.token, "acme/[hidden]"), ("jwt_\(Self.token) é", "jwt_[hidden] é"),
             ("/keys/\(key)?a=1", "/keys/[hidden]?a=1"), ("Bearer abc", "Bearer [hidden]"),
             ("dev?Access_Token=abc&v=1", "dev?Access_Token=[hidden]&v=1"),
+            ("mqtt://u:pw@host/a@b", "mqtt://[hidden]@host/a@b"),
+            (#"{"password":"pw"}"#, #"{"password":"[hidden]"}"#),
         ] {
             #expect(CredentialMask.apply(to: text) == shown)
         }

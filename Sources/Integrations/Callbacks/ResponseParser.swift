@@ -78,11 +78,12 @@ struct ResponseParser: Sendable {
             return CallbackResponse(result, reason: document["reason"]?.text)
         case .emqx4, .goAuthStatus:
             // With the wrong format, a service that refuses in its body would admit everybody.
-            guard result ?? .allow == .allow, !isOK.contains(false), text != "deny" else {
+            let word = text.filter { $0 != "\"" }.lowercased()
+            guard result ?? .allow == .allow, !isOK.contains(false), word != "deny" else {
                 return CallbackResponse(
                     .deny, reason: "the body refuses; check the option 'format'")
             }
-            return CallbackResponse(text == "ignore" ? .ignore : .allow)
+            return CallbackResponse(word == "ignore" ? .ignore : .allow)
         case .goAuthJSON:
             let reason = Self.values(of: "error", in: document).first?.text
             return CallbackResponse(isOK == [true] ? .allow : .deny, reason: reason)

@@ -30,7 +30,8 @@ struct OutboundRoute: Sendable {
             throw PolicyFileError(
                 path: path,
                 problem: text.isEmpty
-                    ? "is empty" : "cannot be read as CA certificates in PEM format",
+                    ? "is empty, so it has no CA certificates"
+                    : "cannot be read as CA certificates in PEM format",
                 remedy: "check \(group).authorities; convert DER with: openssl x509 -in FILE")
         }
         // libcurl parses a file once, but bytes for every connection.

@@ -137,6 +137,21 @@ class FailClosedTests(harness.ClusterTest):
         self.configure(["certificate"], tenancy | {"map": ["North Water Ltd=north", "Acme, Inc.=other"]})
         self.assertEqual((moved.wait_closed(), guest.wait_closed(), kept.is_connected()), (0x87, 0x87, True))
 
+    def test_map_requires_the_tenant_of_a_token_or_callback(self):
+        server = MockServer(lambda request: (200, {"result": "allow"}))
+        self.addCleanup(server.close)
+        self.configure(["jwt", "http"], {"map": MAP}, jwt={"secretFile": self.secret}, http={"url": server.url})
+        self.expect("acme", user="jwt", password=token({"sub": "a", "tenant": "Acme, Inc."}))
+        self.expect(None, user="jwt", password=token({"sub": "a"}))
+        self.expect(None, user="acme/ann", password="pw")
+
+    def test_emptied_checks_cause_a_warning(self):
+        jwt = dict.fromkeys(["tenantClaim", "rulesClaim", "issuer", "audience"], "")
+        document = {"authentication": {"order": ["jwt"], "jwt": jwt | {"secretFile": self.secret}}}
+        done = harness.apus("check", "--config", self.cluster.write("emptied.yml", json.dumps(document)))
+        for name in jwt:
+            self.assertIn(f"authentication.jwt.{name}: is empty", done.stdout + done.stderr)
+
     def test_user_names(self):
         self.configure(["password"], {"required": True}, passwordFile=self.passwords)
         for user, tenant in (("acme/ann", "acme"), ("ann", None), ("/ann", None), ("no tenant/ann", None), ("", None)):

@@ -133,8 +133,9 @@ class ProviderTests(ServiceTest):
         self.assertEqual(client.receive().topic, "a/open")
         self.assertEqual(self.login(auth_method="other", auth_data=token()), 0x8C)
         self.assertEqual(self.login(auth_method="JWT"), BAD_PASSWORD)
-        for claims in [{"sub": "bob"}, {"tenant": "acme"}, {"exp": 1}, {"key": "x" * 32}, {"rules": "deny connect"}]:
-            client = self.connect(self.node, auth_method="JWT", password=token())
+        for claims in [{"sub": "bob"}, {"tenant": "acme"}, {"exp": 1}, {"key": "x" * 32}, {"rules": "deny connect"},
+                       {"rules": "allow publish other"}]:
+            client = self.connect(self.node, auth_method="JWT", password=token(), will=("status", "gone"))
             self.renew(client, **claims)
             self.assertEqual(client.wait_closed(), NOT_AUTHORIZED, claims)
 

@@ -39,7 +39,7 @@ class LostConnectionTests(unittest.TestCase):
         self.change(node, "DELETE", "/users/deleted")
         self.change(node, "PUT", "/rules", {"text": "default allow\ndeny publish wills/denied\n"})
         for name in DEVICES:
-            self.change(node, "DELETE", f"/sessions/{name}?will=true")
+            self.change(node, "DELETE", f"/sessions/{name}?discard=true&will=true")
         harness.wait_until(lambda: sum(
             value for name, value in node.metrics().items()
             if name.startswith("apus_messages_dropped_total") and "noPubPermission" in name) == 3)

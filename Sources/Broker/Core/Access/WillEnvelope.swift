@@ -8,7 +8,7 @@ import Policy
 /// ```
 ///   0xFF | identity bytes32 | message record
 /// ```
-/// A will from before `ClusterVersion.isolation` is only its record, which begins with another byte.
+/// A will from before `ClusterVersion.isolation` is only its record, with another first byte.
 struct WillEnvelope {
     private static let marker: UInt8 = 0xFF
 

@@ -145,6 +145,12 @@ extension Worker {
             guard loadPermissions(ClientIdentity(principal, session), session) else {
                 return disconnectUnauthorized(session)
             }
+            // The stored will cannot be withdrawn while its connection lasts.
+            if let will = session.pointee.cold?.will.message, !permitsWill(will, session) {
+                let reason = "the new token's rules deny the will"
+                return disconnect(
+                    session, .notAuthorized, .disconnect(.reAuthFailed(reason: reason)))
+            }
             let tenant = tenants.nameBytes(of: session.pointee.tenant)
             if session.pointee.access?.mustCheckDeliveries(to: session, tenant: tenant, filters)
                 == true

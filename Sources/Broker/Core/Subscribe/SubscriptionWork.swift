@@ -1,7 +1,7 @@
 import Dist
 
-/// A change of subscriptions that waits for room in `InputScheduler.subscribing`. A tenant's packets
-/// wait behind its removals, so the number of its subscriptions bounds the latter.
+/// A change of subscriptions that waits for room in `InputScheduler.subscribing`. A tenant's
+/// packets wait behind its removals, so the number of its subscriptions bounds the latter.
 enum SubscriptionWork {
     /// The SUBSCRIBE or UNSUBSCRIBE at the head of a connection's input.
     case packet(SessionRef)

@@ -37,8 +37,9 @@ package struct TenantRule: Equatable, Sendable {
         if canRefuse, let choice = try? choose(.asClaimed, username: username, request) {
             (tenant, login.tenantValue) = choice
         }
-        var principal = Principal(
-            tenant: tenant, user: prefixed?.user ?? username, isSuperuser: isSuperuser)
+        // A prefix that a certificate overrules stays in the name: `guest/admin` is not `admin`.
+        let user = prefixed.flatMap { $0.tenant == tenant ? $0.user : nil } ?? username
+        var principal = Principal(tenant: tenant, user: user, isSuperuser: isSuperuser)
         principal.login = login
         return principal
     }

@@ -11,7 +11,7 @@ package enum CredentialMask {
     /// What follows one of these, in any case, is a credential.
     private static let labels = [
         "password=", "passwd=", "secret=", "token=", "signature=", "sig=", "apikey=", "api_key=",
-        "accesskey=", "bearer ",
+        "accesskey=", "bearer ", #"password":""#, #"secret":""#, #"token":""#,
     ]
     /// The length from which a word may be a key or a token.
     private static let secretBytesMin = 32
@@ -72,6 +72,13 @@ package enum CredentialMask {
         var (result, rest) = (Bytes(), bytes)
         while let byte = rest.popFirst() {
             result.append(byte)
+            if byte == UInt8(ascii: "/"), ends(result, with: "://"),
+                let end = rest.prefix(while: { !"/ ".utf8.contains($0) }).lastIndex(of: 0x40)
+            {
+                // The user and password of a URL end at its "@".
+                result += replacement.utf8
+                rest = rest[end...]
+            }
             guard isLabelEnd(byte), labels.contains(where: { ends(result, with: $0) }) else {
                 continue
             }
@@ -87,7 +94,7 @@ package enum CredentialMask {
     }
 
     private static func isLabelEnd(_ byte: UInt8) -> Bool {
-        byte == UInt8(ascii: "=") || byte == UInt8(ascii: " ")
+        #"= "/"#.utf8.contains(byte)
     }
 
     private static func isDigit(_ byte: UInt8) -> Bool { byte &- UInt8(ascii: "0") < 10 }

@@ -49,6 +49,14 @@ package final class LoginGrant: Equatable, Sendable {
     package func principal(
         user: String, stated: StatedTenant, _ request: AuthenticationRequest, _ rule: TenantRule
     ) throws(AuthenticationRefusal) -> Principal {
+        var stated = stated
+        switch stated {
+        case .unstated, .asClaimed:
+            // Without certificates, the map can only be meant for this token or callback.
+            guard !rule.map.isEmpty, rule.fromCertificate == .none else { break }
+            stated = .missing(source: "the value for tenancy.map")
+        case .missing, .value: break
+        }
         let (tenant, value) = try rule.choose(stated, username: request.username ?? "", request)
         var principal = Principal(tenant: tenant, user: user)
         principal.login = Login(

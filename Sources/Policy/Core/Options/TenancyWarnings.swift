@@ -4,7 +4,7 @@ enum TenancyWarnings {
         _ configuration: Configuration, _ origins: [String: OptionOrigin]
     ) -> [OptionError] {
         let (tenancy, order) = (configuration.tenancy, configuration.authentication.order)
-        var warnings = otherCases(tenancy, origins)
+        var warnings = otherCases(tenancy, origins) + emptied(configuration.authentication, origins)
         func warn(_ option: String, unless isUsed: Bool, needs remedy: String) {
             guard !isUsed, let mark = origins[option] else { return }
             warnings.append(OptionError(mark, "\(option): has no effect without \(remedy)"))
@@ -19,6 +19,29 @@ enum TenancyWarnings {
             unless: configuration.authentication.certificateUser == .commonName
                 || order.contains(.certificate), needs: "certificate in authentication.order")
         return warnings
+    }
+
+    /// Finds the checks that were set to `""`, as by an unset variable in a template.
+    private static func emptied(
+        _ options: Configuration.Authentication, _ origins: [String: OptionOrigin]
+    ) -> [OptionError] {
+        let (jwt, fields) = (options.jwt, options.http.fields)
+        let checks: [(Configuration.AuthenticationMethod, String, Bool)] = [
+            (.jwt, "issuer", jwt.issuers.isEmpty), (.jwt, "audience", jwt.audiences.isEmpty),
+            (.jwt, "tenantClaim", jwt.claims.tenant.isEmpty),
+            (.jwt, "rulesClaim", jwt.claims.rules.isEmpty),
+            (.http, "userField", fields.user.isEmpty),
+            (.http, "tenantField", fields.tenant.isEmpty),
+            (.http, "rulesField", fields.rules.isEmpty),
+        ]
+        return checks.compactMap { method, name, isEmpty in
+            let path = "authentication.\(method.rawValue).\(name)"
+            guard isEmpty, options.order.contains(method), let mark = origins[path] else {
+                return nil
+            }
+            return OptionError(
+                mark, "\(path): is empty, so logins need no such value; remove it if intended")
+        }
     }
 
     /// Finds the variables that configure a tenant whose name differs from another's only in case.
