@@ -127,6 +127,52 @@ struct IsolationTests {
         #expect(rig.count(.subscriberIsolated) == 0 && rig.end(of: slow) == nil)
     }
 
+    @Test(
+        "a subscriber that would not receive the messages does not count as harmed",
+        arguments: [0, 600] as [UInt32])
+    func excluded(expiry: UInt32) throws {
+        let rules = try RigStage.table("deny subscribe q client=fast\ndefault allow\n")
+        let rig = try SettingRig(Self.settings.merging(["SlowConsumerBudgetSeconds": "3"]) { $1 }) {
+            $0.authoriser = FileAuthoriser(rules)
+        }
+        let slow = rig.stalledSubscriber(.persistentSession)
+        _ = rig.fastSubscriber("#", expiry: expiry)
+        let device = Device(rig.connect("device", expiry: expiry))
+        _ = device.client.subscribe(["q"], noLocal: true)
+        rig.run(device, beside: [slow], milliseconds: 8_000)
+        #expect(rig.count(.queueNearlyFull) > 0 && rig.count(.subscriberIsolated) == 0)
+    }
+
+    @Test("the budgets of slow subscribers that fall behind one after another do not add up")
+    func succession() throws {
+        let rig = try Self.rig(["SlowConsumerBudgetSeconds": "3"])
+        _ = rig.fastSubscriber()
+        let device = Device(rig.connect("device"))
+        for (number, milliseconds) in [6_000, 6_000, 2_500].enumerated() {
+            let slow = rig.connect("slow-\(number)", expiry: 600) {
+                $0.properties.receiveMaximum = 2
+            }
+            #expect(rig.subscribe(slow, "q") == "0x2")
+            slow.defersAcknowledgements = true
+            rig.run(device, beside: [slow], milliseconds: milliseconds)
+            #expect(rig.count(.subscriberIsolated) == number + 1)
+        }
+    }
+
+    @Test("the persistent member of an essential ordered group is not isolated")
+    func essentialOrderedGroup() throws {
+        let rig = try Self.rig(["EssentialSubscribers": "group:g"])
+        let slow = rig.connect("slow", expiry: 600) { $0.properties.receiveMaximum = 2 }
+        #expect(rig.subscribe(slow, "$oshare/g/q") == "0x2")
+        slow.defersAcknowledgements = true
+        _ = rig.fastSubscriber()
+        let device = Device(rig.connect("device"))
+        rig.run(device, beside: [slow], milliseconds: 4_000)
+        slow.catchUp()
+        #expect(rig.settle { slow.received.count == device.sentCount })
+        #expect(rig.count(.subscriberIsolated) == 0)
+    }
+
     @Test("equally slow subscribers lose nothing", arguments: [0, 600] as [UInt32])
     func equals(expiry: UInt32) throws {
         let rig = try Self.rig()

@@ -218,6 +218,9 @@ struct DeliveryPrediction {
         let isShared = SubscriptionMatch.isShared(chosen.filter)
         if isShared { await describeGroup(chosen.filter, isOnline: session.owner != nil) }
         try await check(isShared ? .groupMember : .subscriber, query.receiver, session, qos)
+        guard isShared, chosen.filter.count < UInt16.max else { return }
+        let queue = AdminSessionName(tenant: query.receiver.tenant, clientID: [0] + chosen.filter)
+        try await check(.groupMember, queue, nil, qos)
     }
 
     private mutating func describeGroup(_ name: [UInt8], isOnline: Bool) async {

@@ -124,6 +124,7 @@ extension Worker {
             return true
         }
         if authorizeDelivery(message, qos, session) { return true }
+        isolation.recordDenial(of: message, to: session, now: now)
         drop(.noSubPermission, message, session)
         return false
     }

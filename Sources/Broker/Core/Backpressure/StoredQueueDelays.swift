@@ -32,6 +32,8 @@ final class StoredQueueDelays {
     let key: UInt64
     let name: SessionName
     let tenant: TenantSlot
+    /// Whether the messages are those of an essential ordered group, in a member's own queue.
+    let isForEssentialGroup: Bool
     var timer = TimerID.none
     private(set) var isQueryInFlight = false
     /// The time between a response and the next query. It grows while the subscriber consumes
@@ -42,7 +44,8 @@ final class StoredQueueDelays {
     private var lastConsumed: UInt64?
     private var batches: [Batch] = []
 
-    init(key: UInt64, name: SessionName, tenant: TenantSlot) {
+    init(key: UInt64, name: SessionName, tenant: TenantSlot, isForEssentialGroup: Bool) {
+        self.isForEssentialGroup = isForEssentialGroup
         self.key = key
         self.name = name
         self.tenant = tenant

@@ -40,25 +40,27 @@ extension Worker {
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
-    func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ tenant: TenantSlot)
-    {
-        let publish = trackers[tracker]
+    func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ task: InsertTask) {
+        let (publish, tenant) = (trackers[tracker], task.tenant)
         // Never delay a client for its own queue: it may not consume while it waits for its
         // acknowledgement.
         if isDraining || publish.pointee.origin.isClient(clientID, in: sessions) { return }
         let policy = tenants.queuePolicy(tenant)
-        let treatment = isolation.treatment(of: clientID, tenant, policy, now: now)
+        let isForGroup = isolation.isEssential(task.returning, tenant, policy)
+        let treatment =
+            isForGroup ? .essential : isolation.treatment(of: clientID, tenant, policy, now: now)
         if policy.isolates {
             isolation.delayers.insert(SubscriberKey(tenant, clientID: clientID), now: now)
         }
         if treatment == .isolated { return }
-        let key = clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
+        let salt = UInt64(tenant.index) | (isForGroup ? 1 << 32 : 0)
+        let key = clientID.withUnsafeBytes { hash.hash($0, salt: salt) }
         let delays =
             storedBackpressure[key]
             ?? StoredQueueDelays(
                 key: key,
                 name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
-                tenant: tenant)
+                tenant: tenant, isForEssentialGroup: isForGroup)
         publish.pointee.remaining += 1
         isolation.plans.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
         let waitsWhileFull =
@@ -73,7 +75,9 @@ extension Worker {
         guard let delays = storedBackpressure[key] else { return }
         delays.timer = .none
         let policy = tenants.queuePolicy(delays.tenant)
-        if policy.isolates, isEssential(delays.name, delays.tenant) == false {
+        if policy.isolates, !delays.isForEssentialGroup,
+            isEssential(delays.name, delays.tenant) == false
+        {
             delays.stopHolding()
             let key = SubscriberKey(delays.tenant, clientID: delays.name.clientID)
             if isolation.budgets.isolation(of: key, now: now) != nil { delays.stopDelaying() }

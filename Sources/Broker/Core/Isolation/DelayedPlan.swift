@@ -1,5 +1,6 @@
 import Base
 import Dist
+import MQTT
 import Policy
 
 /// A route plan whose messages have had their acknowledgements delayed, and what is known about who
@@ -12,14 +13,21 @@ final class DelayedPlan {
     /// A question that shows whether a subscriber keeps up.
     enum Probe {
         /// Does a clean session of that worker with one of these filters keep up?
-        case sessions(WorkerAddress, tokens: [UInt64])
+        case sessions(WorkerAddress, tokens: [UInt64], Sample)
         /// Does the queue of this persistent session or group keep up?
         case queue(clientID: [UInt8], Place)
     }
 
     /// A stored receiver's position among those of the watched plans.
     struct Place {
-        fileprivate let position: Int
+        let position: Int
+    }
+
+    /// What a subscriber must be able to receive, to be harmed by the delay.
+    struct Sample: Equatable {
+        let publisher: UInt64
+        /// The hashes of a plan's latest topics. Empty if none is known.
+        let topics: [UInt64]
     }
 
     let id: UInt32
@@ -34,7 +42,10 @@ final class DelayedPlan {
     private(set) var publishers: [UInt64] = []
     /// Keys of `StoredBackpressure`.
     private(set) var queues: [UInt64] = []
-    private var otherPlans: [(plan: RoutePlan, usedAt: Instant)] = []
+    private var topics: [UInt64] = []
+    private var otherPlans: [(plan: RoutePlan, usedAt: Instant, topics: [UInt64])] = []
+    /// The harm since a first subscriber was isolated, and when that is forgotten.
+    private var furtherHarm = (time: Duration.zero, until: Instant.zero)
     private var harmsUntil = Instant.zero
     /// The stored receiver at which the next probes begin. It stays at one that keeps up.
     private var cursor = 0
@@ -96,47 +107,95 @@ final class DelayedPlan {
             otherPlans.removeFirst().plan.release()
         }
         other.retain()
-        otherPlans.append((other, now))
+        otherPlans.append((other, now, []))
+    }
+
+    /// Records the topic of a delayed publisher's message, if its plan is watched.
+    func add(topic: UInt64, of used: RoutePlan) {
+        func add(to list: inout [UInt64]) {
+            guard !list.contains(topic) else { return }
+            if list.count == IsolationLimits.topicsPerPlan { list.removeFirst() }
+            list.append(topic)
+        }
+        if used.base == plan.base {
+            add(to: &topics)
+        } else if let known = otherPlans.firstIndex(where: { $0.plan.base == used.base }) {
+            add(to: &otherPlans[known].topics)
+        }
+    }
+
+    /// Counts one review that has found harm although a subscriber is isolated already. Returns
+    /// false once those exceed `budget`, so that the budgets of many subscribers do not add up.
+    func spendCommonBudget(_ budget: Duration, now: Instant) -> Bool {
+        if now >= furtherHarm.until { furtherHarm = (.zero, now + IsolationLimits.window) }
+        furtherHarm.time += IsolationLimits.reviewInterval
+        return furtherHarm.time <= budget
     }
 
     // MARK: Probes
 
+    private var watched: [(plan: RoutePlan, topics: [UInt64])] {
+        [(plan, topics)] + otherPlans.map { ($0.plan, $0.topics) }
+    }
+
     /// Returns the probes of one review. `own` is the address of this worker.
-    func nextProbes(own: WorkerAddress, now: Instant) -> [Probe] {
+    func nextProbes(
+        own: WorkerAddress, tenantName: [UInt8], _ delayers: inout RecentKeys, now: Instant
+    ) -> [Probe] {
         otherPlans.removeAll { other in
             guard now - other.usedAt > IsolationLimits.planMemory else { return false }
             other.plan.release()
             return true
         }
-        let plans = [plan] + otherPlans.map(\.plan)
-        var probes = plans.flatMap { plan in
-            plan.cleanReceivers(own: own, publisher: publisher).map {
-                Probe.sessions($0.address, tokens: $0.tokens)
+        var probes = watched.flatMap { plan, topics in
+            let sample = Sample(publisher: publisher, topics: topics)
+            return plan.cleanReceivers(own: own, publisher: publisher).map {
+                Probe.sessions($0.address, tokens: $0.tokens, sample)
             }
         }
-        let total = plans.reduce(0) { $0 + $1.stored.count + $1.groups.count }
+        let total = watched.reduce(0) { $0 + $1.plan.stored.count + $1.plan.groups.count }
         let count = min(total, IsolationLimits.queueProbesPerReview)
+        func isDelayer(_ id: [UInt8]) -> Bool {
+            delayers.contains(SubscriberKey(tenant, clientID: id), now: now)
+        }
         for step in 0..<count {
             let place = Place(position: (cursor + step) % total)
-            if let id = queue(at: place, of: plans) { probes.append(.queue(clientID: id, place)) }
+            guard let id = queue(at: place, tenantName, isDelayer), !isDelayer(id) else { continue }
+            probes.append(.queue(clientID: id, place))
         }
         if total > 0 { cursor = (cursor + count) % total }
         return probes
     }
 
-    private func queue(at place: Place, of plans: [RoutePlan]) -> [UInt8]? {
-        var position = place.position
-        for plan in plans {
-            if position < plan.stored.count {
-                return [UInt8](plan.string(plan.stored[position].clientID))
-            }
-            position -= plan.stored.count
-            if position < plan.groups.count {
-                return plan.queue(of: plan.groups[position], publisher: publisher)
-            }
-            position -= plan.groups.count
+    func topics(at place: Place) -> [UInt64] { locate(place)?.topics ?? [] }
+
+    private func locate(_ place: Place) -> (plan: RoutePlan, topics: [UInt64], index: Int)? {
+        var index = place.position
+        for (plan, topics) in watched {
+            let count = plan.stored.count + plan.groups.count
+            if index < count { return (plan, topics, index) }
+            index -= count
         }
         return nil
+    }
+
+    /// Returns nil for the publisher's No Local subscription, and for a group of delaying members.
+    private func queue(
+        at place: Place, _ tenantName: [UInt8], _ isDelayer: ([UInt8]) -> Bool
+    ) -> [UInt8]? {
+        guard let (plan, _, index) = locate(place) else { return nil }
+        if index < plan.stored.count {
+            let id = [UInt8](plan.string(plan.stored[index].clientID))
+            let isOwn = MessageRecord.publisherHash(tenant: tenantName, clientID: id) == publisher
+            let options = SubscriptionOptions(rawValue: plan.stored[index].options)
+            return isOwn && options.noLocal ? nil : id
+        }
+        let group = plan.groups[index - plan.stored.count]
+        let members = plan.members.dropFirst(Int(group.firstMember)).prefix(Int(group.memberCount))
+        let isDelaying = members.allSatisfy {
+            $0.isStored && isDelayer([UInt8](plan.string($0.clientID)))
+        }
+        return isDelaying ? nil : plan.queue(of: group, publisher: publisher)
     }
 
     /// Records that a probe has found a subscriber that keeps up.

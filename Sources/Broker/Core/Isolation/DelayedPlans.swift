@@ -54,7 +54,9 @@ struct DelayedPlans {
     @inline(never)
     func observe(_ message: borrowing Message, _ plan: RoutePlan, now: Instant) {
         let publisher = SubscriberKey(tenant: message.tenant, hash: message.publisherHash)
-        byPublisher[publisher]?.add(plan, now: now)
+        guard let entry = byPublisher[publisher] else { return }
+        entry.add(plan, now: now)
+        entry.add(topic: BucketHash.hash(message.topicName), of: plan)
     }
 
     /// Called when the review timer fires. Returns the plans that have a delayed publish.

@@ -9,6 +9,10 @@ package enum IsolationLimits {
     /// A subscriber that has delayed a publisher does not count as keeping up for at least this
     /// long. Otherwise a lone backend that works in bursts would seem to delay itself.
     static let delayerMemory = Duration.seconds(5)
+    /// Per worker: the delaying subscribers, and the denied topics, that are remembered that long.
+    static let recentKeysMax = 262_144
+    /// The latest topics of a plan that a probe names.
+    static let topicsPerPlan = 8
     /// How long a plan is remembered after a delayed publisher has last used it.
     static let planMemory = Duration.seconds(15)
     /// Per worker and tenant: the delayed plans that are judged at a time. Others get their turn

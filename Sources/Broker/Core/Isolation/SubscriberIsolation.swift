@@ -1,6 +1,7 @@
 import Base
 import Dist
 import Inbox
+import MQTT
 import Policy
 
 /// A worker's state of the `isolate` policy. `Worker+Isolation` describes how its parts work
@@ -18,7 +19,10 @@ struct SubscriberIsolation: ~Copyable {
 
     var plans = DelayedPlans()
     var budgets = DelayBudgets()
-    var delayers = RecentDelayers()
+    /// The subscribers that have recently delayed a publisher. They do not count as keeping up.
+    var delayers = RecentKeys()
+    /// Pairs of a subscriber and a topic that the access rules have recently kept from it.
+    private var denials = RecentKeys()
     var essential = EssentialQueues()
     /// The full queue that has last dropped a message, unless it is isolated or may be essential.
     var lastMiss: (key: SubscriberKey, clientID: [UInt8])?
@@ -47,16 +51,40 @@ struct SubscriberIsolation: ~Copyable {
         return isEssential == false ? .standard : .essential
     }
 
+    /// Whether a message for a persistent member belongs to an essential group.
+    func isEssential(
+        _ message: GroupReturn?, _ tenant: TenantSlot, _ policy: SessionQueuePolicy
+    ) -> Bool {
+        guard let message, policy.isolates else { return false }
+        return policy.isEssential(message.group.clientID, tenant, essential) == true
+    }
+
     func isIsolated(_ session: SessionHandle, _ policy: SessionQueuePolicy, now: Instant) -> Bool {
         budgets.hasIsolated(in: session.pointee.tenant, now: now) && policy.isolates
             && budgets.isolation(of: SubscriberKey(session), now: now) != nil
             && !policy.isEssential(session)
     }
 
+    @inline(never)
+    mutating func recordDenial(
+        of message: borrowing Message, to session: SessionHandle, now: Instant
+    ) {
+        let key = SubscriberKey(session.pointee.tenant, clientID: session.pointee.names.clientID)
+        denials.insert(key.paired(with: BucketHash.hash(message.topicName)), now: now)
+    }
+
+    /// Whether a client of this worker may read none of these topics, so a delay does not harm it.
+    mutating func isDenied(_ topics: [UInt64], to client: SubscriberKey, now: Instant) -> Bool {
+        for topic in topics where !denials.contains(client.paired(with: topic), now: now) {
+            return false
+        }
+        return !topics.isEmpty
+    }
+
     /// Whether a clean session with one of these filters takes its messages as they come. Of a
     /// filter with very many subscribers, each call inspects a different part.
     mutating func anyKeepsUp(
-        _ tokens: [UInt64], _ filters: borrowing FilterTable,
+        _ tokens: [UInt64], _ sample: DelayedPlan.Sample, _ filters: borrowing FilterTable,
         _ sessions: borrowing LocalSessionTable, now: Instant
     ) -> Bool {
         let round = Int((now - .zero) / IsolationLimits.reviewInterval)
@@ -71,7 +99,12 @@ struct SubscriberIsolation: ~Copyable {
                 guard session.pointee.phase == .live, session.pointee.windows.queue.isEmpty,
                     !session.pointee.isOutputFull
                 else { continue }
-                if !delayers.contains(SubscriberKey(session), now: now) { return true }
+                let options = SubscriptionOptions(rawValue: subscribers[position].options)
+                if options.noLocal, session.pointee.publisherHash == sample.publisher { continue }
+                if delayers.contains(SubscriberKey(session), now: now) { continue }
+                let client = SubscriberKey(
+                    session.pointee.tenant, clientID: session.pointee.names.clientID)
+                if !isDenied(sample.topics, to: client, now: now) { return true }
             }
         }
         return false

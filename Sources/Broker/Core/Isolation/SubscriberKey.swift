@@ -36,6 +36,11 @@ extension SubscriberKey {
         self.init(session.pointee.tenant, clientID: [0, 0] + Self.userAndAddress(session))
     }
 
+    /// A key for this subscriber together with the hash of a topic.
+    func paired(with topic: UInt64) -> SubscriberKey {
+        SubscriberKey(tenant: tenant, hash: hash &* 31 &+ topic)
+    }
+
     private static func userAndAddress(_ session: SessionHandle) -> [UInt8] {
         Array(PeerName.text(session.pointee.peerAddress, 0).utf8) + [0] + session.pointee.principal
     }

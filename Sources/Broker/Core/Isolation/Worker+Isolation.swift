@@ -21,19 +21,20 @@ extension Worker {
     func reviewDelays() {
         for entry in isolation.plans.review(&timers, now: now) {
             if entry.isHarmful(at: now) { chargeDelayers(of: entry) }
-            for probe in entry.nextProbes(own: address, now: now) { send(probe, for: entry) }
+            let name = tenants.name(of: entry.tenant)
+            let probes = entry.nextProbes(
+                own: address, tenantName: name, &isolation.delayers, now: now)
+            for probe in probes { send(probe, for: entry) }
         }
     }
 
     private func send(_ probe: DelayedPlan.Probe, for entry: DelayedPlan) {
         switch probe {
-        case .sessions(let worker, let tokens):
+        case .sessions(let worker, let tokens, let sample):
             guard !cluster.isLost(worker.node) else { return }
-            IsolationMessage.probe(plan: entry.id, tokens: tokens)
+            IsolationMessage.probe(plan: entry.id, tokens: tokens, sample)
                 .send(from: address, to: worker, sendBuffer)
         case .queue(let clientID, let place):
-            let key = SubscriberKey(entry.tenant, clientID: clientID)
-            guard !isolation.delayers.contains(key, now: now) else { return }
             let name = SessionName(tenant: tenants.name(of: entry.tenant), clientID: clientID)
             let isGroup = clientID.first == 0
             let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
@@ -47,19 +48,26 @@ extension Worker {
 
     private func chargeDelayers(of entry: DelayedPlan) {
         let names = tenants[entry.tenant].pointee.settings.essentialSubscribers
+        let seconds = tenants[entry.tenant].pointee.settings.slowConsumerBudgetSeconds
+        let hasBudget =
+            !isolation.budgets.hasIsolated(in: entry.tenant, now: now)
+            || entry.spendCommonBudget(.seconds(seconds), now: now)
         for (worker, tokens) in entry.suspects(own: address, names)
         where !cluster.isLost(worker.node) {
-            IsolationMessage.charge(tokens: tokens).send(from: address, to: worker, sendBuffer)
+            IsolationMessage.charge(tokens: tokens, hasBudget: hasBudget)
+                .send(from: address, to: worker, sendBuffer)
         }
         entry.keepQueues { storedBackpressure[$0] != nil }
         for queue in entry.queues.compactMap({ storedBackpressure[$0] })
-        where isEssential(queue.name, queue.tenant) == false {
+        where !queue.isForEssentialGroup && isEssential(queue.name, queue.tenant) == false {
             let key = SubscriberKey(queue.tenant, clientID: queue.name.clientID)
-            if charge(key, clientID: queue.name.clientID) { queue.stopDelaying() }
+            if charge(key, clientID: queue.name.clientID, hasBudget: hasBudget) {
+                queue.stopDelaying()
+            }
         }
     }
 
-    private func chargeSessions(with tokens: [UInt64]) {
+    private func chargeSessions(with tokens: [UInt64], hasBudget: Bool) {
         let sharing = cleanBackpressure.delayingSessions(with: tokens, filters, sessions)
         for ref in sharing {
             guard let session = find(ref) else { continue }
@@ -67,7 +75,10 @@ extension Worker {
             guard policy.isolates, !policy.isEssential(session) else { continue }
             // A client that takes a new ID for each connection must not get a new budget.
             let origin = SubscriberKey(originOf: session)
-            if charge(SubscriberKey(session), origin: origin, clientID: session.pointee.clientID) {
+            let (key, clientID) = (SubscriberKey(session), session.pointee.clientID)
+            if charge(
+                key, origin: hasBudget ? origin : nil, clientID: clientID, hasBudget: hasBudget)
+            {
                 cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
             }
         }
@@ -142,7 +153,16 @@ extension Worker {
             guard let entry = isolation.plans[id], let result,
                 tenants.queuePolicy(entry.tenant).keepsUp(response: result, isGroup: isGroup)
             else { return }
-            entry.recordWitness(at: place, now: now)
+            // Only the session's worker knows whether the rules discard what its queue receives.
+            guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
+                owner.node == address.node || sendBuffer.versions.active >= .isolation
+            else { return entry.recordWitness(at: place, now: now) }
+            IsolationMessage.confirm(
+                plan: id, place: UInt32(clamping: place.position),
+                tenants[entry.tenant].pointee.name,
+                subscriber: SubscriberKey(entry.tenant, clientID: session.clientID).hash,
+                topics: entry.topics(at: place)
+            ).send(from: address, to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal
             let isEssential = user.map { tenants.queuePolicy(key.tenant).isEssential(user: $0) }
@@ -161,11 +181,20 @@ extension Worker {
             return
         }
         switch message {
-        case .probe(let plan, let tokens):
-            guard isolation.anyKeepsUp(tokens, filters, sessions, now: now) else { return }
-            IsolationMessage.keepsUp(plan: plan).send(from: address, to: sender, sendBuffer)
-        case .keepsUp(let plan): isolation.plans[plan]?.recordWitness(at: nil, now: now)
-        case .charge(let tokens): chargeSessions(with: tokens)
+        case .probe(let plan, let tokens, let sample):
+            guard isolation.anyKeepsUp(tokens, sample, filters, sessions, now: now) else { return }
+            IsolationMessage.keepsUp(plan: plan, place: nil)
+                .send(from: address, to: sender, sendBuffer)
+        case .confirm(let plan, let place, let name, let subscriber, let topics):
+            guard let tenant = tenants.slot(of: name) else { return }
+            let key = SubscriberKey(tenant: tenant, hash: subscriber)
+            guard !isolation.isDenied(topics, to: key, now: now) else { return }
+            IsolationMessage.keepsUp(plan: plan, place: place)
+                .send(from: address, to: sender, sendBuffer)
+        case .keepsUp(let plan, let position):
+            let place = position.map { DelayedPlan.Place(position: Int($0)) }
+            isolation.plans[plan]?.recordWitness(at: place, now: now)
+        case .charge(let tokens, let hasBudget): chargeSessions(with: tokens, hasBudget: hasBudget)
         case .balance(let name, let subscriber, let balance):
             if let tenant = tenants.register(name) {
                 let key = SubscriberKey(tenant: tenant, hash: subscriber)

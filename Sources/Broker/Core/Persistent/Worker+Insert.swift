@@ -23,8 +23,9 @@ extension Worker {
                 &message, receivers, source, terms, &progress, returning: returned, round: round)
         }
         let tenant = message.tenant
+        let isForGroup = isolation.isEssential(returned, tenant, policy)
         let treatments = receivers.map {
-            isolation.treatment(of: $0.clientID, tenant, policy, now: now)
+            isForGroup ? .essential : isolation.treatment(of: $0.clientID, tenant, policy, now: now)
         }
         let holdsWhenFull = terms.holdsWhenFull
         for treatment in SubscriberIsolation.Treatment.allCases
@@ -173,7 +174,7 @@ extension Worker {
             case .storedCongested:
                 storedCount += 1
                 if let tracker = task.tracker {
-                    delayPublish(tracker, for: task.receivers[index], task.tenant)
+                    delayPublish(tracker, for: task.receivers[index], task)
                 }
             case .noSession:
                 // A group without an inbox has no members.

@@ -17,13 +17,13 @@ package struct EssentialSubscribers: Equatable, Sendable {
 
     package init() {}
 
-    /// Returns nil if the list is too long, has a control character, or has a kind without a name.
-    /// Names are separated by commas.
+    /// Returns nil if the list is too long, has a control character, or has a name that is
+    /// probably a mistake. Names are separated by commas.
     package init?(_ text: String) {
         let names = text.utf8.split(separator: UInt8(ascii: ",")).map(Self.trimmed)
         let list = Array(names.filter { !$0.isEmpty }.joined(separator: ",".utf8))
         guard list.count <= Self.bytesMax, !list.contains(where: { $0 < 0x20 }),
-            !names.contains(where: { !$0.isEmpty && Self.parse($0).pattern.isEmpty })
+            names.allSatisfy({ $0.isEmpty || Self.isValid($0) })
         else { return nil }
         for index in list.indices { bytes[index] = list[index] }
         count = UInt16(list.count)
@@ -70,6 +70,17 @@ package struct EssentialSubscribers: Equatable, Sendable {
             })
         else { return (nil, entry[...]) }
         return (kind, entry[colon...].dropFirst())
+    }
+
+    /// A misspelt kind or a missing comma would leave the subscriber unprotected.
+    private static func isValid(_ entry: [UInt8]) -> Bool {
+        let (kind, pattern) = parse(entry)
+        let hasFurtherKind = pattern.split(separator: UInt8(ascii: " ")).dropFirst()
+            .contains { parse($0).kind != nil }
+        if kind == nil, pattern.contains(UInt8(ascii: ":")) { return false }
+        if kind == .group, pattern.contains(UInt8(ascii: "/")) { return false }
+        return !pattern.isEmpty && !hasFurtherKind
+            && !pattern.dropLast().contains(UInt8(ascii: "*"))
     }
 
     private static func trimmed(_ name: Substring.UTF8View) -> [UInt8] {

@@ -32,7 +32,9 @@ struct DeliveryForecast {
         case (.subscriber, nil): found = offlineQueue()
         case (.publisher, nil), (.unsubscribed, nil), (.groupMember, nil): break
         }
-        if check.role == .subscriber { found.append(isolationFinding) }
+        if check.role == .subscriber || check.role == .groupMember {
+            found.append(isolationFinding)
+        }
         return found.compactMap { $0 }
     }
 
@@ -205,9 +207,11 @@ struct DeliveryForecast {
         guard let isolation, settings.slowConsumerPolicy == .isolate, !isEssential else {
             return nil
         }
+        // The name of a group's inbox begins with a zero byte.
+        let subject = check.name.clientID.first == 0 ? "group" : "client"
         return Finding(
             "isolated", .mayPrevent,
-            "For another \(isolation.components.seconds) s, the client is isolated: "
+            "For another \(isolation.components.seconds) s, the \(subject) is isolated: "
                 + EventCause.subscriberIsolated.explained(settings) + ".")
     }
 

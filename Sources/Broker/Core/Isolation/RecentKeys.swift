@@ -1,17 +1,16 @@
 import Base
 
-/// The subscribers that have recently delayed a publisher. They do not count as keeping up.
+/// A set that forgets each key after one to two times `IsolationLimits.delayerMemory`.
 ///
-/// Owned by one worker. An entry stays for one to two times `IsolationLimits.delayerMemory`.
-/// Bounded by the subscribers whose queues are nearly full in that time.
-struct RecentDelayers {
+/// Owned by one worker. Beyond `IsolationLimits.recentKeysMax` in that time, it ignores new keys.
+struct RecentKeys {
     private var newer: Set<SubscriberKey> = []
     private var older: Set<SubscriberKey> = []
     private var rotatesAt = Instant.zero
 
     mutating func insert(_ key: SubscriberKey, now: Instant) {
         rotate(now: now)
-        newer.insert(key)
+        if newer.count < IsolationLimits.recentKeysMax { newer.insert(key) }
     }
 
     mutating func contains(_ key: SubscriberKey, now: Instant) -> Bool {
