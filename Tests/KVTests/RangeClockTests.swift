@@ -46,6 +46,16 @@ struct RangeClockTests {
         #expect(clock.time(at: now, hostTime) == Self.wall(2_000))
     }
 
+    @Test("range time does not go back if a leader applies its own entry after an election")
+    func formerLeader() {
+        var clock = RangeClock()
+        let (now, hostTime) = (Self.instant(2_000), Self.wall(2_000))
+        clock.takeOver(from: Self.wall(0), ownLead: 0, at: Self.instant(0), Self.wall(0))
+        clock.observeOwnEpoch(Self.wall(0), at: now, hostTime)
+        clock.takeOver(from: Self.wall(0), ownLead: 0, at: now, hostTime)
+        #expect(clock.time(at: now, hostTime) == hostTime)
+    }
+
     @Test("range time includes the period during which all nodes were down")
     func off() {
         var clock = RangeClock()

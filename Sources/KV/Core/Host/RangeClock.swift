@@ -71,7 +71,10 @@ package struct RangeClock {
     package mutating func observeOwnEpoch(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
         if isInformed { return }
         isInformed = true
-        (lead, slewedAt) = (Self.lead(of: time, hostTime), now)
+        let observed = Self.lead(of: time, hostTime)
+        // A former leader applies its own last entries only after the next election.
+        if hasLed, (0...Self.entryDelays.upperBound).contains(lead &- observed) { return }
+        (lead, slewedAt) = (observed, now)
     }
 
     /// Called when the replica becomes leader after an entry written at `time`. The host's clock is
