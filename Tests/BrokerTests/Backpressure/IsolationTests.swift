@@ -148,7 +148,7 @@ struct IsolationTests {
         let rig = try Self.rig(["SlowConsumerBudgetSeconds": "3"])
         _ = rig.fastSubscriber()
         let device = Device(rig.connect("device"))
-        for (number, milliseconds) in [6_000, 6_000, 2_500].enumerated() {
+        for (number, milliseconds) in [6_000, 6_000, 2_900].enumerated() {
             let slow = rig.connect("slow-\(number)", expiry: 600) {
                 $0.properties.receiveMaximum = 2
             }

@@ -110,6 +110,17 @@ final class DelayedPlan {
         otherPlans.append((other, now, []))
     }
 
+    /// Takes over what is known from another plan that has delayed the same publisher.
+    func succeed(_ other: DelayedPlan, now: Instant) {
+        for (plan, topics) in other.watched {
+            add(plan, now: now)
+            for topic in topics { add(topic: topic, of: plan) }
+        }
+        if now < other.furtherHarm.until, other.furtherHarm.time > furtherHarm.time {
+            furtherHarm = other.furtherHarm
+        }
+    }
+
     /// Records the topic of a delayed publisher's message, if its plan is watched.
     func add(topic: UInt64, of used: RoutePlan) {
         func add(to list: inout [UInt64]) {

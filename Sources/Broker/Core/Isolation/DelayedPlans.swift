@@ -40,9 +40,11 @@ struct DelayedPlans {
         publish.pointee.delayedPlan = entry.id
         entry.beginDelay(of: source.publisher)
         let publisher = SubscriberKey(tenant: source.tenant, hash: source.publisher)
-        if let first = byPublisher[publisher] {
-            if first !== entry { entry.add(first.plan, now: now) }
-        } else if entry.observe(source.publisher) {
+        let first = byPublisher[publisher]
+        guard first !== entry else { return }
+        if let first { entry.succeed(first, now: now) }
+        // Each change of subscriptions replaces a topic's plan, so follow the newer entry.
+        if first.map({ $0.id < entry.id }) ?? true, entry.observe(source.publisher) {
             byPublisher[publisher] = entry
         }
     }
@@ -96,7 +98,8 @@ struct DelayedPlans {
         byKey[Key(plan: entry.plan.base, tenant: entry.tenant)] = nil
         byID[entry.id] = nil
         for publisher in entry.publishers {
-            byPublisher[SubscriberKey(tenant: entry.tenant, hash: publisher)] = nil
+            let key = SubscriberKey(tenant: entry.tenant, hash: publisher)
+            if byPublisher[key] === entry { byPublisher[key] = nil }
         }
         let count = countByTenant[entry.tenant, default: 1] - 1
         countByTenant[entry.tenant] = count == 0 ? nil : count
