@@ -13,10 +13,10 @@ package struct FanOutLimits: Sendable {
     package var turnDeliveries = 32_768
     /// A message for more persistent sessions than this is inserted in slices of this size. One
     /// turn starts slices until it has reached this many sessions.
-    package var storedSlice = 512
+    package var storedSlice = 256
     /// The queue entries that one tenant's inserts may have in progress on a worker. Each
     /// `WorkerLimits.storedBytesPerEntry` of their commands count as one more entry.
-    package var storedWindow = 1_024
+    package var storedWindow = 512
     /// The maximum total size of the messages that wait for slices, and of their route plans.
     package var storedBytesMax = 256 << 20
 

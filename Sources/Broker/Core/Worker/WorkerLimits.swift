@@ -47,7 +47,7 @@ package enum WorkerLimits {
     package static let operationsMax = 1 << 21
     /// The number of filters that one tenant's SUBSCRIBE and UNSUBSCRIBE packets may have in
     /// progress on a worker. Further packets wait in their connections.
-    package static let subscribingFiltersMax = 1_024
+    package static let subscribingFiltersMax = 512
     /// Retained messages fetched in one page.
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20
@@ -147,10 +147,10 @@ package enum WorkerLimits {
     /// is full.
     package static let storedAtOnceMax = 64
     /// The bytes of insert commands that count as one entry of `FanOutLimits.storedWindow`.
-    package static let storedBytesPerEntry = 8 << 10
+    package static let storedBytesPerEntry = 16 << 10
     /// A message gets one more `FanOutLimits.storedSlice` per slice for each multiple of this size,
     /// because every slice writes the message again.
-    package static let storedSliceBytes = 4 << 10
+    package static let storedSliceBytes = 2 << 10
     /// The mail backlog to another worker, in bytes, above which no more mail is handed over.
     package static let mailBacklogMax = 32 << 20
     /// The mail backlog to another worker, in bytes, above which QoS 0 messages for it are dropped.
