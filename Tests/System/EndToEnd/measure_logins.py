@@ -47,7 +47,7 @@ def measure(node: harness.Node, packets: list[bytes]) -> tuple[float, float]:
         for device in devices[start:]:
             assert device.recv(4) == b"\x20\2\0\0", f"a device was refused:\n{node.log[-2000:]}"
     total = cpu_seconds(node)
-    node.stop()
+    node.kill()
     for device in devices:
         device.close()
     return total - ready, total
