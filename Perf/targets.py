@@ -3,7 +3,7 @@
 
 The output folder gets the runs, the log and the HTML report of each row, and a copy of the page. Its
 results accumulate, so --only repeats some rows and keeps the others. The exit status is 1 if a run
-failed or found a delivery fault. A missed target is not a failure.
+failed or found a delivery fault. The targets are printed at the end; a missed one is not a failure.
 """
 
 import argparse
@@ -38,7 +38,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / ".build/release",
                         help="folder of apus and apus-perf")
     parser.add_argument("--baseline", type=program, help="an earlier apus to compare with")
-    parser.add_argument("--baseline-commit", help="its commit, for the page")
+    parser.add_argument("--baseline-commit", help="its commit, for results.json")
     parser.add_argument("--mosquitto", type=program,
                         default=shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto"))
     parser.add_argument("--flashmq", type=program, default=shutil.which("flashmq"))
@@ -46,7 +46,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--only", default="", metavar="REGEX",
                         help="measure the rows whose name or table matches, such as '^[A-D]$' or burst")
     parser.add_argument("--rounds", type=int, help="rounds of every row (default: 3, or 1 for long rows)")
-    parser.add_argument("--seconds", type=float, help="measured time of every run (default: 1 or 2)")
+    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 or 2)")
     parser.add_argument("--commit", help="the commit that apus was built from (default: HEAD)")
     parser.add_argument("--out", type=pathlib.Path, default=ROOT / ".build/bench", help="output folder")
     parser.add_argument("--list", action="store_true", help="print the command of each row and exit")
@@ -84,7 +84,8 @@ def command(row: rows.Row, options: argparse.Namespace, *more: str) -> list[str]
     words = [str(options.build.absolute() / "apus-perf"), "compare", "--rounds", str(options.rounds or row.rounds)]
     for broker in brokers(row, options).values():
         words += ["--broker", broker]
-    timing = ["--warmup", str(row.warmup), "--duration", str(options.seconds or row.seconds)]
+    seconds = row.seconds if row.name == rows.LASTING else options.seconds or row.seconds
+    timing = ["--warmup", str(row.warmup), "--duration", str(seconds)]
     return [*words, *["--tls"] * row.uses_tls, *more, "--", *row.scenario.split(), *timing]
 
 
@@ -96,7 +97,7 @@ def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> boo
     start = time.monotonic()
     with log.open("w") as output, subprocess.Popen(words, stdout=output, stderr=output) as process:
         try:
-            process.wait(ROW_SECONDS_MAX * (options.rounds or 1) * (options.seconds or 1))
+            process.wait((ROW_SECONDS_MAX * (options.seconds or 1) + row.seconds) * (options.rounds or 1))
         except subprocess.TimeoutExpired:
             print(f"{row.name}: timed out", file=sys.stderr)
         finally:
@@ -111,6 +112,7 @@ def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> boo
 
 def write_page(results: Results, page: pathlib.Path) -> None:
     """Writes the page with the results, and its charts next to it."""
+    results = results.without_baseline()
     blocks = tables.render(results)
     for name, (title, svg) in charts.render(results).items():
         blocks[name] = f"![{title}](performance-{name}.svg)\n" if svg else ""
@@ -120,10 +122,13 @@ def write_page(results: Results, page: pathlib.Path) -> None:
 
 
 def publish(results: Results) -> None:
-    """Rows that were not measured keep their published results."""
-    published = Results.read(PUBLISHED)
+    """Rows that were not measured keep their published results only if those are of the same commit."""
+    published, results = Results.read(PUBLISHED), results.without_baseline()
+    if published.conditions.get("Commit") != results.conditions.get("Commit"):
+        published = Results()
     published.conditions |= results.conditions
     published.runs |= results.runs
+    published.timeline = results.timeline or published.timeline
     published.write(PUBLISHED)
     write_page(published, PAGE)
     readme = ROOT / "README.md"

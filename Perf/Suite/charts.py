@@ -1,18 +1,22 @@
-"""Draws the results as SVG bar charts. Each panel has its own linear scale, which starts at zero."""
+"""Draws the results as SVG charts. Each panel has its own linear scale, which starts at zero."""
 
 import dataclasses
 import html
 
 from . import rows
-from .results import Results
+from .results import Results, Run
 from .tables import quantity
 
 WIDTH = 900
 LINE_HEIGHT = 20
 CHARACTER_WIDTH = 7
 VALUE_WIDTH = 80
-COLOURS = {rows.APUS: "#0b62c4", rows.TWO_LOOPS: "#0b62c4", rows.BASELINE: "#9cc3ee", rows.FORWARDER: "#d0d4d9"}
+COLOURS = {rows.APUS: "#0b62c4", rows.TWO_LOOPS: "#0b62c4", rows.FORWARDER: "#d0d4d9"}
 PEER_COLOUR = "#7d8590"
+CURVES = {
+    "p50": "PUBACK, p50", "p99": "PUBACK, p99 of the worst second in ten", "backlog": "Backlog, messages",
+    "cores": "CPU, cores", "memory": "Memory, MiB", "written": "Written to disk so far, MiB",
+}
 
 
 @dataclasses.dataclass
@@ -48,6 +52,32 @@ def draw(title: str, panels: list[Panel], columns: int) -> str:
         line = panels[first:first + columns]
         parts += [draw_panel(panel, 12 + index * width, top, width) for index, panel in enumerate(line)]
         top += (max(len(panel.bars) for panel in line) + 2) * LINE_HEIGHT
+    return document(title, parts, top)
+
+
+def draw_timeline(title: str, timeline: list[Run]) -> str:
+    """One curve over the minutes of the run for each of `CURVES`."""
+    parts = [text(12, 24, title, ' font-size="15" font-weight="bold"')]
+    width, height, seconds = WIDTH // 2 - 110, 90, timeline[-1]["at"] or 1
+    bottom = 0
+    for index, (metric, name) in enumerate(CURVES.items()):
+        left, bottom = 80 + index % 2 * WIDTH // 2, (index // 2 + 1) * (height + 65)
+        peak = max(one[metric] for one in timeline) or 1
+        points = " ".join(
+            f"{left + one['at'] / seconds * width:.1f},{bottom - one[metric] / peak * height:.1f}" for one in timeline)
+        parts += [
+            text(left, bottom - height - 10, name, ' font-weight="bold"'),
+            text(left - 6, bottom - height + 6, quantity(metric, peak), ' text-anchor="end"'),
+            text(left - 6, bottom, "0", ' text-anchor="end"'),
+            *(text(left + at / seconds * width, bottom + 15, f"{at // 60} min", ' text-anchor="middle"')
+              for at in range(0, int(seconds) + 1, 120)),
+            f'<path d="M{left} {bottom - height}v{height}h{width}" fill="none" stroke="{PEER_COLOUR}"/>\n',
+            f'<polyline points="{points}" fill="none" stroke="{COLOURS[rows.APUS]}" stroke-width="2"/>\n',
+        ]
+    return document(title, parts, bottom + 30)
+
+
+def document(title: str, parts: list[str], top: int) -> str:
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top}" width="{WIDTH}" role="img" '
         f'font-family="sans-serif" font-size="12" fill="#1f2328"><title>{html.escape(title)}</title>\n'
@@ -77,7 +107,8 @@ def render(results: Results) -> dict[str, tuple[str, str]]:
         "bifromq-latency": ("BifroMQ's scenarios on Apus: latency", [
             by_row(results, "bifromq", metric, metric) for metric in ("p50", "p99")]),
     }
-    drawn = {}
+    title = "Ten minutes with a backlog"
+    drawn = {"timeline": (title, draw_timeline(title, results.timeline) if results.timeline else "")}
     for name, (title, panels) in charts.items():
         filled = [panel for panel in panels if panel.bars]
         drawn[name] = (title, draw(title, filled, columns=2) if filled else "")

@@ -6,18 +6,23 @@ import pathlib
 import statistics
 from typing import Any
 
-from .rows import TWO_LOOPS
+from .rows import BASELINE, LASTING, TWO_LOOPS
 
 # The metrics of one run, by name. Times are in microseconds.
 Run = dict[str, float]
+INTERVAL_SECONDS = 10
 
 
 @dataclasses.dataclass
 class Results:
-    """`runs` maps a row and a broker to the broker's runs, in the order of the rounds."""
+    """`runs` maps a row and a broker to the broker's runs, in the order of the rounds.
+
+    `timeline` has the intervals of the long run.
+    """
 
     conditions: dict[str, str] = dataclasses.field(default_factory=dict)
     runs: dict[str, dict[str, list[Run]]] = dataclasses.field(default_factory=dict)
+    timeline: list[Run] = dataclasses.field(default_factory=list)
 
     @staticmethod
     def read(path: pathlib.Path) -> "Results":
@@ -25,6 +30,13 @@ class Results:
 
     def write(self, path: pathlib.Path) -> None:
         path.write_text(json.dumps(dataclasses.asdict(self), indent=1, ensure_ascii=False) + "\n")
+
+    def without_baseline(self) -> "Results":
+        """The page compares Apus with other brokers, and not with its own earlier versions."""
+        return Results(
+            {name: value for name, value in self.conditions.items() if name != BASELINE},
+            {row: {name: one for name, one in runs.items() if name != BASELINE} for row, runs in self.runs.items()},
+            self.timeline)
 
     def values(self, row: str, broker: str, metric: str) -> list[float]:
         return [run[metric] for run in self.runs.get(row, {}).get(broker, []) if metric in run]
@@ -44,6 +56,9 @@ class Results:
             elif "lost" in line:
                 runs[broker].append(metrics(line))
         self.runs[row] = runs
+        if row == LASTING:
+            seconds = [line for line in map(json.loads, lines.splitlines()) if "broker_written_bytes" in line]
+            self.timeline = timeline(seconds)
 
     def _describe(self, broker: str, head: dict[str, Any]) -> None:
         machine = head["machine"]
@@ -51,6 +66,26 @@ class Results:
         self.conditions["Kernel"] = ".".join(machine["kernel"].split("-")[0].split(".")[:2])
         if broker != TWO_LOOPS and (version := head["broker"].get("version")):
             self.conditions[broker] = version
+
+
+def timeline(seconds: list[dict[str, Any]]) -> list[Run]:
+    """Merges the seconds of a run into intervals. An interval has the p99 of its worst second."""
+    intervals: list[Run] = []
+    sent = received = 0
+    for first in range(0, len(seconds), INTERVAL_SECONDS):
+        part = seconds[first:first + INTERVAL_SECONDS]
+        sent += sum(second["sent"] for second in part)
+        received += sum(second["received"] for second in part)
+        waits = [second["acknowledgement_us"] for second in part if "acknowledgement_us" in second]
+        intervals.append({
+            "at": round(part[-1]["at_seconds"]), "sent": sent, "backlog": max(sent - received, 0),
+            "p50": round(statistics.median([wait["p50"] for wait in waits] or [0])),
+            "p99": round(max([wait["p99"] for wait in waits], default=0)),
+            "cores": round(statistics.mean(second["broker_cpu_cores"] for second in part), 3),
+            "memory": max(second["broker_memory_bytes"] for second in part) >> 20,
+            "written": part[-1]["broker_written_bytes"] >> 20,
+        })
+    return intervals
 
 
 def metrics(end: dict[str, Any]) -> Run:

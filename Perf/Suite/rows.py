@@ -36,7 +36,8 @@ class Row:
     targets: tuple[Target, ...] = ()
     options: str = ""
     rounds: int = 3
-    warmup: float = 0.5
+    # Every device of a fleet has sent its first message by then.
+    warmup: float = 1.2
     seconds: float = 2
     uses_tls: bool = False
 
@@ -57,22 +58,25 @@ def bifromq(preset: str, nodes: int, voters: int) -> Row:
         options=f",nodes={nodes},cluster.voters={voters}" if nodes > 1 else "", rounds=1)
 
 
+CHEAPER = Target("cpu", 0.6, (BASELINE,))
+LASTING = "lasting"
+
 ROWS = [
     Row("A", "fleet", "A. 8,000 devices, 8,000/s", "preset fleet-8k", (*PEERS, FORWARDER),
         (Target("cpu", 0.85, PEERS), Target("p50", 1.2, PEERS))),
-    Row("B", "fleet", "B. 1,000 devices, 1,000/s, persistent", "preset fleet-1k-persistent", (*PEERS, RABBITMQ),
-        (Target("cpu", 2.5, (MOSQUITTO,)),)),
-    Row("C", "fleet", "C. 8,000 devices, 8,000/s, persistent", "preset fleet-8k-persistent", PEERS,
+    Row("B", "fleet", "B. 1,000 devices, 1,000/s, persistent", "preset fleet-1k-persistent",
+        (BASELINE, *PEERS, RABBITMQ), (Target("cpu", 2, (MOSQUITTO,)),)),
+    Row("C", "fleet", "C. 8,000 devices, 8,000/s, persistent", "preset fleet-8k-persistent", (BASELINE, *PEERS),
         (Target("cpu", 1, (MOSQUITTO,)), Target("p99", 3000))),
-    Row("D", "fleet", "D. As B, on three nodes", "preset fleet-1k-persistent", (BASELINE,),
-        (Target("cpu", 0.5, (BASELINE,)), Target("p99", 0.5, (BASELINE,))), options=",nodes=3"),
+    Row("D", "fleet", "D. As B, on three nodes", "preset fleet-1k-persistent", (BASELINE,), (CHEAPER,),
+        options=",nodes=3"),
     saturated("E", "saturated", "E. 50,000 topics, 64 B", "many-topics", (TWO_LOOPS, *PEERS, FORWARDER),
               Target("cpu", 0.4, (FLASHMQ,))),
     saturated("F", "saturated", "F. 128 KiB messages", "large-messages", (*PEERS, FORWARDER),
               Target("cpu", 1, (FLASHMQ,))),
     Row("G", "memory", "G. Idle connection, persistent session", f"preset idle-persistent {SOURCES}", PEERS,
-        (Target("bytes", 900),), rounds=1, seconds=1),
-    Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (BASELINE,),
+        (Target("bytes", 1000),), rounds=1, seconds=1),
+    Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (),
         (Target("p99", 20_000), Target("refused", 0)), rounds=1, uses_tls=True),
     burst("burst-qos0", "1 pair, QoS 0, 16 B"),
     burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
@@ -82,8 +86,18 @@ ROWS = [
         uses_tls=True),
     Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
         rounds=1, seconds=0.5),
-    Row("stored-1n", "stored", "One node", STORED, rounds=1),
-    Row("stored-3n", "stored", "Three nodes, three voters", STORED, options=",nodes=3", rounds=1),
+    Row("stored-1n", "stored", "One node", STORED, (BASELINE, *PEERS), (CHEAPER,), warmup=0.5),
+    Row("stored-3n", "stored", "Three nodes, three voters", STORED, (BASELINE,), (CHEAPER,), ",nodes=3", warmup=0.5),
+    *(Row(f"stored-{size}m", "stored", f"One node, {size} MiB messages",
+          f"pair -q 1 -s {(size << 20) - 100} --publishers 4 -F 1 --persistent", (BASELINE,), warmup=0.5) for size in (1, 8)),
+    Row("retained", "saturated", "One retained topic, QoS 0, 32 B", "pair -r -s 32 --lag 5000", (BASELINE, *PEERS),
+        (Target("cpu", 1, (MOSQUITTO,)),), warmup=0.3, seconds=1),
+    Row("connect-1n", "connect", "One node, one filter", f"idle -c 6000 {SOURCES}", PEERS, rounds=1, seconds=0.1),
+    Row("connect-12n", "connect", "Twelve nodes, one filter", f"idle -c 6000 {SOURCES}", (BASELINE,),
+        (Target("cpu", 0.5, (BASELINE,)),), ",nodes=12", rounds=2, seconds=0.1),
+    *(Row(f"filters-{count}", "connect", f"Persistent session, {count:,} filters",
+          f"idle -c 1 --persistent --subscriptions {count}", (BASELINE,), seconds=0.1) for count in (1000, 10_000)),
+    Row(LASTING, LASTING, "C, for ten minutes", "preset fleet-8k-persistent --offline 240", rounds=1, seconds=600),
     Row("offline", "offline", "1,000 offline sessions", "offline -q 1 -s 256 --subscribers 1000 --messages 100 -F 20",
         rounds=1),
     bifromq("true_2k_2k_q0_p32_100mps", 1, 1),

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import Results
-from .rows import APUS, FLASHMQ, MOSQUITTO, ROWS, Row, Target
+from .rows import APUS, FLASHMQ, LASTING, MOSQUITTO, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -20,6 +20,7 @@ COLUMNS = {
     "tls": ["p50", "p99", "connects", "refused", "faults"],
     "burst": ["cpu", "rate", "faults"],
     "stored": ["rate", "cpu", "p50", "p99", "faults"],
+    "connect": ["cpu", "connects"],
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
@@ -73,12 +74,26 @@ def cell(results: Results, row: Row, broker: str, metric: str) -> str:
 def details(results: Results, table: str) -> str:
     """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
     rows = [row for row in ROWS if row.table == table and row.name in results.runs]
-    has_peers = any(row.others for row in rows)
+    has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
     return markdown(
         ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
         ([row.title if index == 0 else "", *[broker] * has_peers,
           *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
          for row in rows for index, broker in enumerate(results.runs[row.name])))
+
+
+def lasting(results: Results) -> str:
+    """The totals of the long run."""
+    titles = ["Messages", "Largest backlog", "CPU", "PUBACK p50", "PUBACK p99, worst second", "Peak memory",
+              "Written per message", "Faults"]
+    if not (line := results.timeline):
+        return markdown(titles, [])
+    peak = {name: max(interval[name] for interval in line) for name in line[0]}
+    return markdown(titles, [[
+        number(peak["sent"]), number(peak["backlog"]), quantity("cpu", results.median(LASTING, APUS, "cpu")),
+        quantity("p50", statistics.median(interval["p50"] for interval in line)), quantity("p99", peak["p99"]),
+        f"{number(peak['memory'])} MiB", f"{number(peak['written'] * 2**20 / max(peak['sent'], 1))} B",
+        quantity("faults", results.median(LASTING, APUS, "faults"))]])
 
 
 def judge(results: Results, row: Row, target: Target) -> list[str]:
@@ -108,6 +123,7 @@ def render(results: Results) -> dict[str, str]:
         "targets": markdown(
             ["Workload", "Measure", "Apus", "Compared with", "Ratio", "Target", "Result"],
             (judge(results, row, target) for row in ROWS if row.name in results.runs for target in row.targets)),
+        LASTING: lasting(results),
         "conditions": markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items())),
         "headline": markdown(
             ["Workload, QoS 1", APUS, MOSQUITTO, FLASHMQ],

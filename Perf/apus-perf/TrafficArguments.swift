@@ -57,6 +57,9 @@ struct TrafficArguments: ParsableArguments {
         help: "Subscribers and idle clients use persistent sessions, which are deleted at the end.")
     var persistent = false
 
+    @Option(help: "Seconds in the middle of the run in which persistent subscribers are offline.")
+    var offline = 0.0
+
     @Flag(help: "With several hosts, connects subscriber i to the host after that of publisher i.")
     var crossNodes = false
 
@@ -179,6 +182,11 @@ extension LoadOptions {
         warmUp = .milliseconds(Int(traffic.warmup * 1000))
         duration = .milliseconds(Int(traffic.duration * 1000))
         drain = .milliseconds(Int(traffic.drain * 1000))
+        guard traffic.offline == 0 || traffic.offline > 0 && traffic.offline < traffic.duration
+        else {
+            throw ValidationError("--offline must be between 0 and --duration")
+        }
+        offline = .milliseconds(Int(traffic.offline * 1000))
         countsSystemCalls = traffic.syscalls
         comparesPayload = !traffic.skipsPayloadCheck
     }

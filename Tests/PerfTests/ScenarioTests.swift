@@ -206,6 +206,19 @@ struct ScenarioTests {
         #expect(end.durationSeconds + 3 <= waited)
     }
 
+    @Test("subscribers that go offline during a run receive their backlog")
+    func backlog() throws {
+        var options = node.options()
+        options.qos = .atLeastOnce
+        options.offline = options.duration / 2
+        #expect(throws: ScenarioError.self) { try Throughput(.pair, options).run(RunMemory()) }
+        options.storesSessions = true
+        let memory = RunMemory()
+        let end = try Throughput(.pair, options).run(memory)
+        #expect(end.sent > 0 && end.lost == 0 && end.orderViolations == 0)
+        #expect(memory.record?.faults.map(\.text) == ["subscribers offline", "subscribers online"])
+    }
+
     @Test("a session left by an earlier run is subscribed again")
     func leftSession() throws {
         var options = node.options()

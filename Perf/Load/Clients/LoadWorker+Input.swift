@@ -181,7 +181,9 @@ extension LoadWorker {
                 exchange.note("PUBLISH refused: \(packet.reasonCode)")
             }
             if isMeasured(intended) {
-                state.pointee.acknowledgement.record(now > intended ? now - intended : 0)
+                let latency = now > intended ? now - intended : 0
+                state.pointee.acknowledgement.record(latency)
+                state.pointee.intervalAcknowledgement.record(latency)
             }
             activate(client.pointee.publisher)
         }

@@ -159,7 +159,7 @@ package struct Fairness {
         // The slowest messages are still in flight, and they may be the ones that matter.
         run.wait(.milliseconds(5)) { false }
         waitForAll(run)
-        let latency = run.takeSample()
+        let latency = run.takeSample().latency
         if isNoisy { findings.noisy.add(latency) } else { findings.quiet.add(latency) }
         wait(options.stallMax) {
             run.counters.opened > before.opened || run.counters.openFailures > before.openFailures

@@ -59,6 +59,7 @@ final class LoadExchange: @unchecked Sendable {
 /// The latencies since the last sample, and the number of loops that have contributed theirs.
 struct SampleBox: Sendable {
     var latency = LatencyHistogram(.two)
+    var acknowledgement = LatencyHistogram(.two)
     var loops = 0
 }
 

@@ -117,12 +117,12 @@ package final class LoadRun {
     }
 
     /// The latencies since the last call.
-    package func takeSample() -> LatencyHistogram {
+    func takeSample() -> SampleBox {
         give(.sample)
         wait(.seconds(2)) { exchange.samples.withLock { $0.loops } >= plan.loops }
         return exchange.samples.withLock { box in
             defer { box = SampleBox() }
-            return box.latency
+            return box
         }
     }
 

@@ -153,9 +153,11 @@ final class LoadWorker: LoopHandler {
         case .sample:
             exchange.samples.withLock {
                 $0.latency.add(state.pointee.interval)
+                $0.acknowledgement.add(state.pointee.intervalAcknowledgement)
                 $0.loops += 1
             }
             state.pointee.interval.reset()
+            state.pointee.intervalAcknowledgement.reset()
         case .close(let group, let isAbrupt):
             groups[group].openNext = groups[group].clientCount
             closeGroup(group, isAbrupt: isAbrupt)

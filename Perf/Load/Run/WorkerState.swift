@@ -13,6 +13,7 @@ struct WorkerState: ~Copyable {
     var latency = LatencyHistogram()
     /// Latencies since the last sample.
     var interval = LatencyHistogram(.two)
+    var intervalAcknowledgement = LatencyHistogram(.two)
     var acknowledgement = LatencyHistogram()
     var sendDelay = LatencyHistogram()
     var opening = LatencyHistogram(.two)

@@ -39,6 +39,8 @@ package struct LoadOptions: Sendable {
     package var comparesPayload = true
     /// Whether subscribers use persistent sessions while they are connected.
     package var storesSessions = false
+    /// How long the persistent subscribers are disconnected, in the middle of `duration`.
+    package var offline = Duration.zero
     /// Whether subscriber `i` connects to the address after that of publisher `i`.
     package var crossesNodes = false
     /// The number of filters of each client in the `idle` and `storm` scenarios.

@@ -57,19 +57,18 @@ struct Measurement {
         // Take a baseline now. Without a warm-up, the first messages may arrive before the next
         // reading.
         var base = Baseline(run, broker, from: from)
-        for group in groups {
-            run.publish(
-                group,
-                PublishRound(
-                    start: start, perSecond: rates[group] ?? options.perSecond,
-                    countMax: countMax(groups)))
-        }
+        publish(groups, rates, from: start)
         run.pass(until: from)
         observer.began("measured")
         _ = run.takeSample()
         if options.warmUpSpan > .zero { base = Baseline(run, broker, from: from) }
         atStart = base.counters
-        sampleSeconds(from: base.time, until: until)
+        var sampler = SecondSampler(run, broker, observer, zero: base.time)
+        if options.offline > .zero {
+            sampleSeconds(&sampler, until: from + (options.duration - options.offline) / 2)
+            buildBacklog(groups, rates, &sampler, zero: base.time)
+        }
+        sampleSeconds(&sampler, until: until)
         atEnd = run.counters
         seconds = Double((run.now - base.time).nanoseconds) / 1e9
         brokerCPU = base.broker.elapsed()
@@ -89,8 +88,32 @@ struct Measurement {
         memoryAfter = broker.memoryBytes
     }
 
-    private func sampleSeconds(from began: Instant, until: Instant) {
-        var sampler = SecondSampler(run, broker, observer, zero: began)
+    private func publish(_ groups: [Int], _ rates: [Int: Double], from start: Instant) {
+        for group in groups {
+            let rate = rates[group] ?? options.perSecond
+            run.publish(
+                group, PublishRound(start: start, perSecond: rate, countMax: countMax(groups)))
+        }
+    }
+
+    /// Keeps the persistent subscribers offline for `options.offline` while the publishers go on.
+    private func buildBacklog(
+        _ groups: [Int], _ rates: [Int: Double], _ sampler: inout SecondSampler, zero: Instant
+    ) {
+        let subscribers = run.plan.groups.indices.filter { !run.plan.groups[$0].cleanStart }
+        // A broker may repeat a message that was in flight, which would count as a duplicate.
+        for group in groups { run.pause(group) }
+        sampler.sample()
+        waitForDrain()
+        for group in subscribers { Opening(run, options).close(group) }
+        observer.fault(RunFault(atSeconds: (run.now - zero).seconds, text: "subscribers offline"))
+        publish(groups, rates, from: run.now)
+        sampleSeconds(&sampler, until: run.now + options.offline)
+        observer.fault(RunFault(atSeconds: (run.now - zero).seconds, text: "subscribers online"))
+        for group in subscribers { run.open(group, perSecond: options.connectsPerSecond) }
+    }
+
+    private func sampleSeconds(_ sampler: inout SecondSampler, until: Instant) {
         while run.now < until {
             let next = min(sampler.next, until)
             if options.limit > 0 {

@@ -8,6 +8,7 @@ struct SecondSampler {
     private let observer: any RunObserver
     /// The origin of the samples' time axis.
     private let zero: Instant
+    private let writtenBefore: Int
     private var last: LoadCounters
     private var lastTime: Instant
     private var cpu: CPUSpan
@@ -18,6 +19,7 @@ struct SecondSampler {
         self.broker = broker
         self.observer = observer
         self.zero = zero
+        writtenBefore = broker.diskBytes ?? 0
         last = run.counters
         lastTime = run.now
         cpu = CPUSpan(of: broker)
@@ -42,9 +44,13 @@ struct SecondSampler {
         if broker.isWhole {
             sample.brokerCPUCores = cpu.elapsed().seconds / span
             sample.brokerMemoryBytes = broker.memoryBytes
+            sample.brokerWrittenBytes = broker.diskBytes.map { $0 - writtenBefore }
         }
-        let latency = run.takeSample()
-        if latency.count > 0 { sample.latency = latency.summary }
+        let taken = run.takeSample()
+        if taken.latency.count > 0 { sample.latency = taken.latency.summary }
+        if taken.acknowledgement.count > 0 {
+            sample.acknowledgement = taken.acknowledgement.summary
+        }
         sample.connections = Int(counters.ready)
         observer.sample(sample)
         (last, lastTime) = (counters, now)

@@ -39,6 +39,10 @@ package struct Throughput {
     }
 
     package func run(_ observer: any RunObserver) throws -> RunEnd {
+        if options.offline > .zero, options.limit > 0 || groups.allSatisfy(\.cleanStart) {
+            throw ScenarioError(
+                "--offline needs --persistent subscribers, and cannot be used with -L")
+        }
         let run = try LoadRun(options.plan(groups))
         var head = RunHead(options, scenario: name)
         head.publishers = groups.filter { $0.publishing != nil }.reduce(0) { $0 + $1.count }

@@ -75,7 +75,7 @@ package struct ComparisonFile: Sendable, Equatable {
 
 /// One broker of a comparison: how to start it, and how to detect that it is ready.
 package struct BrokerSpec: Sendable, Equatable {
-    package static let nodesMax = 9
+    package static let nodesMax = 32
 
     /// The broker's name in tables and reports.
     package var name: String

@@ -35,10 +35,14 @@ package struct RunSample: Sendable, Equatable, Codable {
     package var receivedPerSecond = 0.0
     /// The latency of the messages received in this second; nil if there were none.
     package var latency: LatencySummary?
+    /// The time until a publish was acknowledged; nil if none was in this second.
+    package var acknowledgement: LatencySummary?
     /// CPU time divided by elapsed time. 1 means one fully busy core.
     package var brokerCPUCores: Double?
     package var generatorCPUCores: Double?
     package var brokerMemoryBytes: Int?
+    /// The bytes that the broker has written to disk since the end of the warm-up.
+    package var brokerWrittenBytes: Int?
     /// The connections that were open at the end of this second. With `brokerMemoryBytes` this
     /// gives the bytes per connection.
     package var connections: Int?
@@ -54,6 +58,8 @@ package struct RunSample: Sendable, Equatable, Codable {
         case brokerCPUCores = "broker_cpu_cores"
         case generatorCPUCores = "generator_cpu_cores"
         case brokerMemoryBytes = "broker_memory_bytes"
+        case brokerWrittenBytes = "broker_written_bytes"
+        case acknowledgement = "acknowledgement_us"
         case connections
     }
 }
