@@ -89,7 +89,8 @@ ROWS = [
     Row("stored-1n", "stored", "One node", STORED, (BASELINE, *PEERS), (CHEAPER,), warmup=0.5),
     Row("stored-3n", "stored", "Three nodes, three voters", STORED, (BASELINE,), (CHEAPER,), ",nodes=3", warmup=0.5),
     *(Row(f"stored-{size}m", "stored", f"One node, {size} MiB messages",
-          f"pair -q 1 -s {(size << 20) - 100} --publishers 4 -F 1 --persistent", (BASELINE,), warmup=0.5) for size in (1, 8)),
+          f"pair -q 1 -s {(size << 20) - 100} --publishers 4 -F 1 --persistent", (BASELINE,), warmup=0.5)
+      for size in (1, 8)),
     Row("retained", "saturated", "One retained topic, QoS 0, 32 B", "pair -r -s 32 --lag 5000", (BASELINE, *PEERS),
         (Target("cpu", 1, (MOSQUITTO,)),), warmup=0.3, seconds=1),
     Row("connect-1n", "connect", "One node, one filter", f"idle -c 6000 {SOURCES}", PEERS, rounds=1, seconds=0.1),

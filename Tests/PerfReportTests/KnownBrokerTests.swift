@@ -32,7 +32,7 @@ import Testing
         ("flashmq=/nowhere/flashmq", false, "program not found"),
         ("mosquitto=/bin/true,loops=2", false, "only apus takes options"),
         ("apus=/bin/true,loops", false, "OPTION=VALUE"),
-        ("apus=/bin/true,nodes=many", false, "must be between 1 and 9"),
+        ("apus=/bin/true,nodes=many", false, "must be between 1 and 32"),
         ("forwarder", true, "--tls works with"),
     ])
     func `a mistake is reported`(text: String, usesTLS: Bool, words: String) {
