@@ -2,8 +2,8 @@ import Base
 import EventLoops
 import Policy
 
-/// The only way to send a request to a node from outside its loops. Requests are posted to a
-/// worker's mailbox, and responses are passed to the caller's completion handler.
+/// Sends requests to a node from outside its loops. Requests are posted to a worker's mailbox, and
+/// responses are passed to the caller's completion handler.
 ///
 /// ```
 ///   any thread --request--> worker's mailbox --> worker --> ranges --> ... --> complete
@@ -60,6 +60,8 @@ package final class AdminGateway: Sendable {
     private let table: Guarded<Table>
     /// The metrics of the node's services.
     package let serviceMetrics = ServiceMetricRegistry(reservedNames: MetricFamily.builtInNames)
+    /// Carries the requests of sinks and sources.
+    package let connectors = ConnectorGateway()
 
     /// This node's view of the replicated configuration.
     package var configuration: ConfigurationStore { table.withLock { $0.configuration } }
@@ -77,6 +79,7 @@ package final class AdminGateway: Sendable {
         _ loops: [LoopHandle], node: NodeID, workers: Int, _ configuration: ConfigurationStore
     ) {
         refuseInit()
+        connectors.connect(loops.filter { Int($0.worker.rawValue) < workers }, node: node)
         table.withLock { table in
             table.handles = loops
             table.configuration = configuration
@@ -173,6 +176,7 @@ package final class AdminGateway: Sendable {
     /// Completes a request with a worker's encoded response. A change of the configuration
     /// completes only when it is in force on this node, so that the caller can read it back.
     func complete(_ ticket: UInt64, _ encoded: [UInt8]) {
+        if ConnectorTicket.matches(ticket) { return connectors.complete(ticket, encoded) }
         let response = AdminResponse.decode(encoded) ?? .refused(.malformed)
         guard case .configurationChanged(.applied(let revision, _)) = response else {
             return finish(ticket, response)
@@ -195,6 +199,7 @@ package final class AdminGateway: Sendable {
 
     /// Called when the loops have stopped. Rejects all pending and future requests.
     func close() {
+        connectors.connect([], node: node)
         let left = table.withLock { table in
             table.isClosed = true
             table.handles = []

@@ -141,6 +141,10 @@ extension WorkerShell {
         options.adminGateway?.complete(ticket, response)
     }
 
+    func connectorReport(of queue: [UInt8]) -> [UInt8] {
+        options.adminGateway?.connectors.report(of: queue) ?? []
+    }
+
     func fill(_ snapshot: inout MetricsSnapshot) {
         if loop.worker == WorkerIndex(0) { fillNodeCounters(&snapshot) }
         let counters = loop.counters

@@ -354,6 +354,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         beginTurn()
         leadershipTransferDeadline = loop.now + Self.leadershipTransferTimeMax
         nextNotice = loop.now + .seconds(5)
+        _ = options.adminGateway?.connectors.delaysShutdown(now: loop.now)
         worker.drain()
     }
 
@@ -417,7 +418,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// next start is fast. It requests only one checkpoint, because ranges that other nodes lead
     /// keep changing.
     private func finishDraining() {
-        if options.eventPublisher?.delaysShutdown(of: loop.worker, now: loop.now) == true {
+        if options.adminGateway?.connectors.delaysShutdown(now: loop.now) == true
+            || options.eventPublisher?.delaysShutdown(of: loop.worker, now: loop.now) == true
+        {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
         }
         if worker.host.leadsForOthers, loop.now < leadershipTransferDeadline {

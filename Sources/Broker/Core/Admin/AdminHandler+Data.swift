@@ -14,6 +14,8 @@ enum DataStep {
     case retainedExpired(cursor: [UInt8], next: [UInt8])
     case publishOnce
     case publishState
+    /// The command or query of a `ConnectorRequest`.
+    case connector
 }
 
 /// Dispatches the steps of each `DataRequest`.
@@ -49,6 +51,7 @@ extension AdminHandler {
             retainedExpired(cursor: cursor, next: next, ticket, result)
         case .publishOnce: keyedPublishStored(ticket, result)
         case .publishState: publishStateShown(ticket, result)
+        case .connector: respond(ticket, .bytes(result.array))
         }
     }
 

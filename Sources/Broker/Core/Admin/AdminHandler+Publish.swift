@@ -60,6 +60,9 @@ extension AdminHandler {
         case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))
         case .refused(.quotaExceeded) where worker.nodeLoad.isDiskFull:
             respond(ticket, .refused(.storageFull))
+        case .queueFull where ConnectorTicket.matches(ticket):
+            // A source that retried for an ordinary subscriber would repeat it for all others.
+            respond(ticket, .published(.delivered))
         case .refused, .queueFull:
             respond(ticket, .published(.refused(outcome.reasonCode)))
         case .unknown: respond(ticket, .refused(.unknown))

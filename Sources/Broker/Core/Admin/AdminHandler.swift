@@ -17,6 +17,7 @@ final class AdminHandler<Port: WorkerPort> {
     private var owner: Unmanaged<Worker<Port>>?
     var remoteRequests = RemoteRequestTable()
     var forwarded = ForwardedRequestTable()
+    var pushes = ConnectorPushes()
 
     var worker: Worker<Port> {
         guard let owner else { invariantFailed("the admin handler has no worker") }
@@ -78,6 +79,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .data(let request): carryOut(request, ticket)
         case .diagnostic(let request): carryOut(request, ticket)
         case .backup(let request): carryOut(request, ticket)
+        case .connector(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
                 .owner(name.inboxName), name,

@@ -25,6 +25,8 @@ package enum AdminResponse: Equatable, Sendable {
     case data(DataResponse)
     case diagnostic(DiagnosticResponse)
     case backup(BackupResponse)
+    /// The response to a `ConnectorRequest`, which only its sender decodes.
+    case bytes([UInt8])
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
     case nodes([AdminNode])
@@ -204,6 +206,7 @@ extension AdminResponse {
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
         case configurationChanged = 100
+        case bytes = 110
     }
 
     private var kind: Kind {
@@ -218,6 +221,7 @@ extension AdminResponse {
         case .data: .data
         case .diagnostic: .diagnostic
         case .backup: .backup
+        case .bytes: .bytes
         case .connection: .connection
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
@@ -253,6 +257,7 @@ extension AdminResponse {
         case .data(let response): response.encode(into: &writer)
         case .diagnostic(let response): response.encode(into: &writer)
         case .backup(let response): response.encode(into: &writer)
+        case .bytes(let bytes): writer.append(bytes32: bytes)
         case .session(let session): session.encode(into: &writer)
         case .connection(let connection): connection.encode(into: &writer)
         case .subscriptionPage(let subscriptions, let hasMore):
@@ -316,6 +321,7 @@ extension AdminResponse {
         case .data: return .data(try DataResponse(bytes, &reader))
         case .diagnostic: return .diagnostic(try DiagnosticResponse(bytes, &reader))
         case .backup: return .backup(try BackupResponse(bytes, &reader))
+        case .bytes: return .bytes(try reader.bytes32(bytes))
         case .session: return .session(try AdminSession(bytes, &reader))
         case .connection: return .connection(try AdminConnection(bytes, &reader))
         case .subscriptionPage:

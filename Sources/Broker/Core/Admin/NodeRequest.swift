@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import KV
 import MQTT
 import Policy
@@ -49,6 +50,7 @@ package enum NodeRequest: Equatable, Sendable {
     case data(DataRequest)
     case diagnostic(DiagnosticRequest)
     case backup(BackupRequest)
+    case connector(ConnectorRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -174,6 +176,7 @@ extension NodeRequest {
         case ranges, nodeDrain, clusterInit, recover
         case changeRange, balancer, pauseBalancer, replicaCounts, setVoters
         case changeConfiguration = 100
+        case connector = 110
     }
 
     private var kind: Kind {
@@ -192,6 +195,7 @@ extension NodeRequest {
         case .data: .data
         case .diagnostic: .diagnostic
         case .backup: .backup
+        case .connector: .connector
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -251,6 +255,7 @@ extension NodeRequest {
         case .data(let request): request.encode(into: &writer)
         case .diagnostic(let request): request.encode(into: &writer)
         case .backup(let request): request.encode(into: &writer)
+        case .connector(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
         case .subscriptions(let name, let skip):
@@ -337,6 +342,7 @@ extension NodeRequest {
         case .data: .data(try DataRequest(bytes, &reader))
         case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
         case .backup: .backup(try BackupRequest(bytes, &reader))
+        case .connector: .connector(try ConnectorRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))
         case .subscriptions:
@@ -395,6 +401,8 @@ extension AdminSessionName {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         tenant = try reader.tenant(bytes)
         clientID = try reader.bytes16(bytes)
+        // Otherwise a tenant's key could delete the queue of a sink, or change its filters.
+        if SinkQueueID.matches(clientID) { throw ByteShortage() }
     }
 }
 

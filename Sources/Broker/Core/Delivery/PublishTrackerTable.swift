@@ -56,8 +56,8 @@ struct PublishTrackerTable: ~Copyable {
     /// publisher is then disconnected instead of acknowledged.
     func recordEssentialMiss(of tracker: TrackerRef) {
         switch self[tracker].pointee.origin {
-        case .session, .batch: recordLegFailure(.refused(.quotaExceeded), of: tracker)
-        case .none, .outbox, .group, .admin: recordLegFailure(.queueFull, of: tracker)
+        case .session, .batch, .admin: recordLegFailure(.refused(.quotaExceeded), of: tracker)
+        case .none, .outbox, .group: recordLegFailure(.queueFull, of: tracker)
         }
     }
 

@@ -1,5 +1,6 @@
 import Base
 import Dist
+import Inbox
 import MQTT
 import Policy
 
@@ -7,6 +8,7 @@ import Policy
 /// `StoredFanOuts`.
 extension Worker {
     /// Proposes the inserts for the next receivers, at most `most`. Returns their number.
+    /// Sinks do not count: they get their own inserts, always as QoS 1 and beyond fan-out limits.
     @discardableResult
     func storeNext(
         _ most: Int, of receivers: inout StoredReceivers, _ message: inout Message,
@@ -14,7 +16,28 @@ extension Worker {
     ) -> Int {
         var list = receiverList
         receiverList = []
-        while list.count < most, let receiver = receivers.next() { list.append(receiver) }
+        while list.count < most, let receiver = receivers.next() {
+            let id = receiver.clientID
+            // The only routes whose ID starts with a zero byte are those of sinks.
+            guard id.first == 0 else {
+                list.append(receiver)
+                continue
+            }
+            guard SinkQueueID.takes(id, topic: message.topicName, publisher: message.publisher)
+            else { continue }
+            guard progress.waits || !nodeLoad.isDiskFull else {
+                dropBeforeReceivers(.diskFull, message, 1)
+                continue
+            }
+            metrics.storedOut &+= 1
+            inserts.begin(
+                tenant: tenants.name(of: message.tenant), source: progress.origin.outboxSource,
+                expiry: message.remainingSeconds(messageTime),
+                terms: insertTerms(message.tenant, progress)
+                    .forSink(receiver, canHoldPublisher: progress.origin.canBeHeld(sessions)))
+            inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
+            inserts.forEach { propose($0, message.tenant, &progress, returning: nil, round: nil) }
+        }
         let count = list.count
         limitFanOut(&list, message)
         metrics.storedOut &+= UInt64(list.count)

@@ -14,6 +14,8 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
+        // The reader of a sink's queue is no client, so only its dropped messages are reported.
+        let isSink = SinkQueueID.matches(dropped.session.clientID)
         let reason: DropReason =
             switch dropped.reason {
             case .messageExpired: .expired
@@ -37,6 +39,12 @@ extension Worker {
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
             report(event, dropped, tenant, dropping: nil)
+        case .nodeLost where isSink: break
+        case .sessionEnded where isSink, .sessionExpired where isSink:
+            guard dropped.count > 0 else { return }
+            let cause = EventCause("the queue of the sink was purged")
+            report(
+                .storedDropped(reason: reason), dropped, tenant, dropping: reason, because: cause)
         case .nodeLost:
             let detail = "the client's node has died or restarted"
             raise(.disconnected(reason: "NODE_LOST", detail: detail), dropped, tenant)

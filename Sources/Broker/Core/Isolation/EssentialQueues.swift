@@ -15,6 +15,7 @@ struct EssentialQueues {
         _ clientID: some Collection<UInt8>, _ tenant: TenantSlot,
         _ names: borrowing EssentialSubscribers
     ) -> Bool? {
+        if SinkQueueID.matches(clientID) { return true }
         if names.isEmpty { return false }
         guard clientID.first != 0 else {
             // A group's inbox has the ID `\0$share/NAME/FILTER`.

@@ -41,7 +41,7 @@ struct SubscriberIsolation: ~Copyable {
         of clientID: some Collection<UInt8>, _ tenant: TenantSlot, _ policy: SessionQueuePolicy,
         now: Instant
     ) -> Treatment {
-        guard policy.isolates else { return .standard }
+        guard policy.isolates || SinkQueueID.matches(clientID) else { return .standard }
         let isEssential = policy.isEssential(clientID, tenant, essential)
         if isEssential != true, budgets.hasIsolated(in: tenant, now: now),
             budgets.isolation(of: SubscriberKey(tenant, clientID: clientID), now: now) != nil

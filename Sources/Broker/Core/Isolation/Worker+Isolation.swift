@@ -36,7 +36,7 @@ extension Worker {
                 .send(from: address, to: worker, sendBuffer)
         case .queue(let clientID, let place):
             let name = SessionName(tenant: tenants.name(of: entry.tenant), clientID: clientID)
-            let isGroup = clientID.first == 0
+            let isGroup = clientID.first == 0 && !SinkQueueID.matches(clientID)
             let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
             _ = sendQuery(
                 .inbox, InboxKeys.routingKey(name),

@@ -137,7 +137,9 @@ enum PublishOrigin {
             return sessions.find(ref)?.pointee.windows.version != .v5
         // The MQTT version of a QoS 2 publisher with a persistent session is not known here.
         case .outbox(let task): return task.ready?.isWill == false
-        case .none, .group, .admin: return false
+        // A source that repeated a refused message would put it behind its later ones.
+        case .admin(let ticket): return ConnectorTicket.matches(ticket)
+        case .none, .group: return false
         }
     }
 }
@@ -193,7 +195,11 @@ final class InsertTask {
     var isShared = false
 
     /// Whether a receiver is a shared group. The ID of a group's inbox begins with a zero byte.
-    func isForGroup(_ receiver: Int) -> Bool { receivers[receiver].first == 0 }
+    func isForGroup(_ receiver: Int) -> Bool {
+        receivers[receiver].first == 0 && !isForSink(receiver)
+    }
+
+    func isForSink(_ receiver: Int) -> Bool { SinkQueueID.matches(receivers[receiver]) }
 
     /// The drop reason for a full queue. A session's full queue is caused by its client. A group's
     /// full inbox means that none of its members is consuming.

@@ -73,7 +73,8 @@ struct StoredReceivers {
     }
 
     private func same(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
-        left.elementsEqual(right)
+        left.baseAddress == right.baseAddress
+            || left.last == right.last && left.elementsEqual(right)
     }
 }
 

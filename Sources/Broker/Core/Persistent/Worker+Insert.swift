@@ -77,7 +77,7 @@ extension Worker {
         progress.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
     }
 
-    private func propose(
+    func propose(
         _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ progress: inout FanOutProgress,
         returning returned: GroupReturn?, round: GroupDiversion.Round?
     ) {
@@ -198,7 +198,12 @@ extension Worker {
                     let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
                     guard policy.slowsPublishers else { continue }
                 }
+                // Only a sink that is set to drop messages gets here.
+                if task.isForSink(index) { continue }
                 if !recordMiss(task, index) { failure = failure ?? .queueFull }
+            case .rejected where task.isForSink(index):
+                reportOverflow(task, index, isOldest: false, 1)
+                if let tracker = task.tracker { trackers.recordEssentialMiss(of: tracker) }
             case .rejected: failure = .refused(.quotaExceeded)
             case .qos0NotQueued: isTaken = true
             case .expired: countStored(.expired, task, 1, receiver: index)

@@ -70,6 +70,14 @@ extension Worker {
     /// shared.
     private func receive(_ message: PushMessage, _ block: SharedBlock?, from sender: WorkerAddress)
     {
+        if ConnectorTicket.matches(message.connectionToken) {
+            for entry in message.entries {
+                entry.record.withUnsafeBytes {
+                    admin.pushes.add(entry.sequence, $0, for: message.connectionToken)
+                }
+            }
+            return
+        }
         withSession(SessionRef(token: message.connectionToken)) { session in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
                 let stored = session.pointee.stored

@@ -230,6 +230,7 @@ package final class Worker<Port: WorkerPort> {
         flushAcknowledgements()
         if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
+        if !admin.pushes.isEmpty { admin.pushes.flush(to: port) }
         if events.hasOverflows { reportOverflows() }
         if cleanBackpressure.hasOverflowed { endSlowConsumers() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }

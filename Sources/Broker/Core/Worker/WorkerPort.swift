@@ -79,6 +79,8 @@ package protocol WorkerPort: AnyObject {
     func listenerName(_ listener: UInt16) -> String
     /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
+    /// What the reader of a sink's queue on this node has last reported; empty if there is none.
+    func connectorReport(of queue: [UInt8]) -> [UInt8]
     /// Starts the part of a backup request that reads the state store, or returns why it cannot.
     /// The result arrives as the admin request `completed`, with the same ticket.
     func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal?
@@ -91,6 +93,10 @@ package protocol WorkerPort: AnyObject {
     func continueAuthentication(
         _ exchange: any AuthenticationExchange, _ data: [UInt8], token: UInt64
     ) -> AuthenticationResult?
+}
+
+extension WorkerPort {
+    package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
 }
 
 /// The details of a connection that are known only outside Core.

@@ -2,6 +2,7 @@ import Base
 import Dist
 import Inbox
 import KV
+import Policy
 
 /// Makes the data directory of a single node from a backup.
 extension Backup {
@@ -29,10 +30,29 @@ extension Backup {
         }
     }
 
+    private func sinkOrigins() throws(StoreError) -> Set<ArraySlice<UInt8>> {
+        var configuration = StoredConfiguration()
+        try forEachConfigurationRow { pair in
+            guard pair.key.dropFirst().first == StoredKind.connector.rawValue else { return }
+            configuration.load(key: Array(pair.key.dropFirst()), value: pair.value)
+        }
+        let records = configuration.connectors.map(\.record)
+        return Set(records.map { SinkQueueID.origin(name: $0.name, number: $0.number)[...] })
+    }
+
     /// Loads the inbox, and one route for each subscription of a persistent session.
     private func loadSessions(_ ranges: [KeyBounds], _ loader: StateLoader) throws(StoreError) {
         var inbox = InboxRestore(ranges: ranges)
+        let origins = try sinkOrigins()
+        // A sink that was created or deleted during the backup may have a queue and no record.
+        // Nobody would read that queue, and once full it would refuse publishers.
+        func isOrphan(_ row: InboxRowReader.Row, _ record: InboxRowReader.Record?) -> Bool {
+            if case .body = row { return false }
+            guard let id = record?.name.clientID, SinkQueueID.matches(id) else { return false }
+            return !origins.contains(id[..<(id.lastIndex(of: UInt8(ascii: "/")) ?? 0)])
+        }
         try forEachInboxRow { row, record, _ throws(StoreError) in
+            if isOrphan(row, record) { return }
             inbox.survey(row, of: record)
             guard case .subscription(let subscription) = row, let record else { return }
             let shared = SharedName(subscription.filter)
@@ -47,6 +67,7 @@ extension Backup {
             try loader.put(.dist, key: key, value: value)
         }
         try forEachInboxRow { row, record, pair throws(StoreError) in
+            if isOrphan(row, record) { return }
             for (key, value) in inbox.rewrite(row, of: record, pair) {
                 try loader.put(.inbox, key: key, value: value)
             }

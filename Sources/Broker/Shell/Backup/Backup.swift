@@ -16,7 +16,7 @@ package struct Backup {
         /// A message counts once for each queue that has it.
         package var queuedMessages = 0
         package var retainedMessages = 0
-        /// Tenants, users, rule sets, bans and API keys.
+        /// Tenants, users, rule sets, bans, API keys, sinks and sources.
         package var configurationRecords = 0
     }
 
@@ -35,9 +35,10 @@ package struct Backup {
             if SystemMachine.isConfigurationRecord(pair.key) { contents.configurationRecords += 1 }
         }
         try forEachInboxRow { row, record, _ in
+            if case .message = row { contents.queuedMessages += 1 }
+            if SinkQueueID.matches(record?.name.clientID ?? []) { return }
             if row == .meta, record?.isPersistentSession == true { contents.sessions += 1 }
             if case .subscription = row { contents.subscriptions += 1 }
-            if case .message = row { contents.queuedMessages += 1 }
         }
         try forEachRetainedRow { _ in contents.retainedMessages += 1 }
         self.contents = contents

@@ -61,6 +61,7 @@ extension InboxMachine {
     func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
         let limits = sessions[index].pointee.kind == .group ? limits.forGroup : limits
         guard sessions[index].pointee.limits != limits else { return }
+        if sessions[index].pointee.isSinkQueue { return }
         sessions[index].pointee.limits = limits
         putMeta(index, output)
     }
@@ -158,6 +159,7 @@ extension InboxMachine {
             queue.congestionLevel = 0
             return false
         }
+        if sessions[index].pointee.isSinkQueue { return capacity.isExceeded(queue) }
         if queue.congestionLevel == 0 { queue.congestionLevel = queue.messages - 1 }
         return true
     }
@@ -178,7 +180,7 @@ extension InboxMachine {
         _ index: Int32, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
     ) {
         let session = sessions[index]
-        guard leaderTerm != nil else { return }
+        guard leaderTerm != nil, !session.pointee.isSinkQueue else { return }
         func evict(_ address: WorkerAddress, _ token: UInt64, _ epoch: OwnerEpoch) {
             let message = OwnerEvictMessage(
                 session: name(index), ownerEpoch: epoch, connectionToken: token, reason: reason)
@@ -214,7 +216,7 @@ extension InboxMachine {
         progress.newestSequence = session.pointee.nextSequence - 1
         progress.consumed = progress.newestSequence - UInt64(queue.messages)
         let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax, query.tenantLevel)
-        guard session.pointee.hasConnectedSubscriber else {
+        guard session.pointee.hasConnectedSubscriber, !session.pointee.isSinkQueue else {
             if capacity.isExceeded(queue) { progress.state = .full }
             return
         }

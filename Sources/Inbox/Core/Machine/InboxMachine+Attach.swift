@@ -4,11 +4,16 @@ import KV
 /// Attaches connections to sessions and detaches them.
 extension InboxMachine {
     func attach(_ command: AttachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard command.session.clientID.first != 0 else {
+        let isSink = position.version >= .isolation && SinkQueueID.matches(command.session.clientID)
+        guard command.session.clientID.first != 0 || isSink else {
             return output.result.append(status: .malformed)
         }
         var index = find(command.session)
         if index >= 0, command.ownerEpoch.rawValue < sessions[index].pointee.ownerEpoch {
+            return output.result.append(status: .staleOwner)
+        }
+        // A sink makes no claim. It names the next epoch, and only the first to do so attaches.
+        if isSink, index >= 0, command.ownerEpoch.rawValue == sessions[index].pointee.ownerEpoch {
             return output.result.append(status: .staleOwner)
         }
         let isStored = index >= 0 && sessions[index].pointee.kind == .stored

@@ -125,7 +125,9 @@ extension InboxMachine {
         let terms = insertion.head.terms
         if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
-        if let refusal = makeRoom(index, receiver.options, size, terms, &droppedOldest, output) {
+        if let full = makeRoom(index, receiver.options, size, terms, &droppedOldest, output),
+            let refusal = sessions[index].pointee.refusal(whenFull: full, insertion.head)
+        {
             // The sender retries a rejected message and a group's lease. Other refusals are final.
             // An insert without terms is from a format 1 log, in which a repeat could be stored.
             if let source = insertion.head.source, terms != nil, refusal != .rejected,

@@ -43,7 +43,9 @@ extension InboxMachine {
     /// the time of its disconnection is not known, only 0 seconds qualify.
     private func isIdle(_ index: Int32, seconds: UInt32) -> Bool {
         let session = sessions[index]
-        guard session.pointee.kind == .stored, session.pointee.connection < 0 else { return false }
+        guard session.pointee.kind == .stored, session.pointee.connection < 0,
+            !session.pointee.isSinkQueue
+        else { return false }
         guard seconds > 0 else { return true }
         guard let since = session.pointee.offlineSince else { return false }
         return since + UInt64(seconds) * 1_000 <= time.milliseconds

@@ -39,7 +39,7 @@ extension InboxMachine {
     private func meets(_ index: Int32, _ criteria: SessionCriteria, _ cost: inout Int) -> Bool {
         let session = sessions[index]
         let connection = session.pointee.connection
-        guard session.pointee.kind == .stored,
+        guard session.pointee.kind == .stored, !session.pointee.isSinkQueue,
             session.pointee.bytes.clientID.starts(with: criteria.clientID),
             criteria.user?.elementsEqual(session.pointee.bytes.principal) != false,
             criteria.isOnline != (connection < 0)

@@ -81,7 +81,7 @@ extension StoredConfiguration {
         case .user: self[.user][key].map { $0.recordValue != change.value?[...] } ?? false
         case .rules: true
         case .ban: change.value != nil
-        case .apiKey: false
+        case .apiKey, .connector: false
         }
     }
 
@@ -94,7 +94,7 @@ extension StoredConfiguration {
             Self.update(
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
-        case .tenant, .user, .rules: break
+        case .tenant, .user, .rules, .connector: break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
     }

@@ -1,6 +1,6 @@
 import Base
 
-/// All tenants, users, rules, bans and API keys of the cluster, at one revision.
+/// All tenants, users, rules, bans, API keys, sinks and sources of the cluster, at one revision.
 ///
 /// A value whose copies are cheap, so any thread may keep and read one. A lookup is a binary
 /// search. Bounded by `StoredLimits`.
@@ -76,6 +76,17 @@ package struct StoredConfiguration: Sendable {
 
     package func apiKey(_ name: String, in tenant: TenantName?) -> Versioned<StoredAPIKey>? {
         record(.apiKey(name, in: tenant))
+    }
+
+    package func connector(
+        _ role: StoredConnector.Role, _ name: String
+    ) -> Versioned<StoredConnector>? {
+        record(.connector(role, name))
+    }
+
+    /// All sinks and sources, including tombstones.
+    package var connectors: [Versioned<StoredConnector>] {
+        page(of: StoredConnector.self, in: .all, limit: .max).items
     }
 
     /// Finds the API key that a caller presented. If several records have its digest, a key of the

@@ -18,8 +18,8 @@ package enum StoredLimits {
     /// still may, so that no tenant can prevent the operator from adding a ban or a key.
     package static let bytesMax = 2 << 30
 
-    /// The most records of a kind: tenants and users in total, and bans and API keys for each
-    /// tenant and for the whole cluster.
+    /// The most records of a kind: bans and API keys for each tenant and for the whole cluster,
+    /// and the others in total.
     package static func countMax(of kind: StoredKind) -> Int {
         switch kind {
         case .tenant: TenantTable.maximumTenants
@@ -27,6 +27,7 @@ package enum StoredLimits {
         case .rules: TenantTable.maximumTenants + 1
         case .ban: 100_000
         case .apiKey: 1_000
+        case .connector: 256
         }
     }
 }

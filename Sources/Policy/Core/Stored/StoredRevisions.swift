@@ -17,7 +17,11 @@ struct StoredRevisions: Equatable, Sendable {
         set { byKind[kind.index] = newValue }
     }
 
-    var bytes: [UInt8] { ([last, restriction] + byKind).flatMap(\.bigEndianBytes) }
+    /// Until a sink or source is stored, these are the bytes that cluster version 2 writes.
+    var bytes: [UInt8] {
+        let kinds = byKind.dropLast(self[.connector] == 0 ? 1 : 0)
+        return ([last, restriction] + kinds).flatMap(\.bigEndianBytes)
+    }
 
     init(bytes: [UInt8]) {
         last = UInt64(bigEndianBytes: bytes[...])

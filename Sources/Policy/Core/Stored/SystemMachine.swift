@@ -57,7 +57,9 @@ package final class SystemMachine: RangeMachine {
             return registry.apply(command, at: position, output: output)
         }
         // The empty result of a malformed batch is no valid outcome.
-        guard let batch = try? StoredChange.decode(command, &reader) else { return }
+        guard let batch = try? StoredChange.decode(command, &reader),
+            position.version >= .isolation || !batch.contains(where: { $0.key.kind == .connector })
+        else { return }
         let outcome = change { $0.apply(batch) { Self.write($0, $1, output) } }
         outcome.encode(into: &output.result)
     }

@@ -1,0 +1,97 @@
+import Base
+import Inbox
+import KV
+import Policy
+
+/// A request about one queue of a sink or source. The worker only passes it on to the queue's
+/// range; the sink's own thread decides. Sent from `ClusterVersion.isolation`.
+///
+/// ```
+///   tenant s16 | queue ID s16 | kind u8 | fields
+/// ```
+package struct ConnectorRequest: Equatable, Sendable {
+    /// What the worker does.
+    package enum Action: Equatable, Sendable {
+        /// Proposes an encoded `InboxCommand`. The response is `bytes`, with its result.
+        case command([UInt8])
+        /// Sends an encoded `InboxQuery`. The response is `bytes`.
+        case query([UInt8])
+        /// Sends an encoded `CreditMessage`, which may be lost.
+        case credit([UInt8])
+        /// Changes a subscription and its route, regardless of the tenant's limits.
+        case subscribe(OwnerEpoch, AdminSubscription)
+        case unsubscribe(OwnerEpoch, filter: [UInt8])
+        /// Counts and logs messages that the sink has dropped.
+        case dropped(DropReason, count: Int, cause: String)
+        /// Returns as `bytes` what the queue's reader on the target node has last reported.
+        case report
+    }
+
+    private enum Kind: UInt8 {
+        case command = 1
+        case query, credit, subscribe, unsubscribe, dropped, report
+    }
+
+    /// Its client ID is a `SinkQueueID`.
+    package let queue: AdminSessionName
+    package let action: Action
+
+    package init(_ queue: AdminSessionName, _ action: Action) {
+        self.queue = queue
+        self.action = action
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        queue.encode(into: &writer)
+        switch action {
+        case .command(let bytes):
+            writer.append(Kind.command.rawValue)
+            writer.append(bytes32: bytes)
+        case .query(let bytes):
+            writer.append(Kind.query.rawValue)
+            writer.append(bytes32: bytes)
+        case .credit(let bytes):
+            writer.append(Kind.credit.rawValue)
+            writer.append(bytes32: bytes)
+        case .subscribe(let epoch, let subscription):
+            writer.append(Kind.subscribe.rawValue)
+            writer.append(bigEndian: epoch.rawValue)
+            subscription.encode(into: &writer)
+        case .unsubscribe(let epoch, let filter):
+            writer.append(Kind.unsubscribe.rawValue)
+            writer.append(bigEndian: epoch.rawValue)
+            writer.append(lengthPrefixed16: filter)
+        case .dropped(let reason, let count, let cause):
+            writer.append([Kind.dropped.rawValue, reason.rawValue])
+            writer.append(amount: count)
+            writer.append(text: cause)
+        case .report: writer.append(Kind.report.rawValue)
+        }
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        queue = AdminSessionName(
+            tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
+        guard SinkQueueID.matches(queue.clientID),
+            let kind = Kind(rawValue: try reader.readUInt8(bytes))
+        else { throw ByteShortage() }
+        switch kind {
+        case .command: action = .command(try reader.bytes32(bytes))
+        case .query: action = .query(try reader.bytes32(bytes))
+        case .credit: action = .credit(try reader.bytes32(bytes))
+        case .subscribe:
+            action = .subscribe(
+                OwnerEpoch(try reader.readUInt64(bytes)), try AdminSubscription(bytes, &reader))
+        case .unsubscribe:
+            action = .unsubscribe(
+                OwnerEpoch(try reader.readUInt64(bytes)), filter: try reader.bytes16(bytes))
+        case .dropped:
+            guard let reason = DropReason(rawValue: try reader.readUInt8(bytes)) else {
+                throw ByteShortage()
+            }
+            action = .dropped(
+                reason, count: try reader.amount(bytes), cause: try reader.text(bytes))
+        case .report: action = .report
+        }
+    }
+}

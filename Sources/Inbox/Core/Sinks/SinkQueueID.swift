@@ -1,0 +1,47 @@
+import Base
+
+/// The pseudo client IDs of the queues of sinks. No client can claim one, because it starts with a
+/// zero byte. They exist from `ClusterVersion.isolation`.
+///
+/// ```
+///   origin:        \0$sink/NAME/NUMBER      NUMBER is random, and new when NAME is created again
+///   partition:     origin/PP-NN             partition NN of PP, in two decimal digits each
+///   dead letters:  origin/dead
+/// ```
+/// A sink publishes with its origin as the client ID, and never gets those messages back.
+package enum SinkQueueID {
+    private static let prefix = Array("\0$sink/".utf8)
+    private static let partitionBytes = "/PP-NN".utf8.count
+
+    package static func origin(name: String, number: UInt64) -> [UInt8] {
+        prefix + "\(name)/\(String(number, radix: 36))".utf8
+    }
+
+    /// `count` is at most 99.
+    package static func partition(_ number: Int, of count: Int, origin: [UInt8]) -> [UInt8] {
+        origin + "/\(count / 10)\(count % 10)-\(number / 10)\(number % 10)".utf8
+    }
+
+    package static func deadLetters(origin: [UInt8]) -> [UInt8] { origin + "/dead".utf8 }
+
+    package static func matches(_ id: some Collection<UInt8>) -> Bool {
+        id.first == 0 && id.starts(with: prefix)
+    }
+
+    /// The partition of a topic. It is the same on every node and in every release.
+    package static func partition(of topic: UnsafeRawBufferPointer, among count: Int) -> Int {
+        count <= 1 ? 0 : Int(BucketHash.hash(topic) % UInt64(count))
+    }
+
+    /// Whether the partition with this ID takes a message that matches one of its filters.
+    package static func takes(
+        _ id: UnsafeRawBufferPointer, topic: UnsafeRawBufferPointer,
+        publisher: UnsafeRawBufferPointer
+    ) -> Bool {
+        guard id.count > partitionBytes else { return false }
+        func number(at index: Int) -> Int { Int(id[index] & 15) * 10 + Int(id[index + 1] & 15) }
+        guard partition(of: topic, among: number(at: id.count - 5)) == number(at: id.count - 2)
+        else { return false }
+        return publisher.first != 0 || !publisher.elementsEqual(id.dropLast(partitionBytes))
+    }
+}

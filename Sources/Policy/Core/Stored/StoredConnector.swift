@@ -1,0 +1,81 @@
+import Base
+
+/// A sink or a source. Its name is unique in the cluster, so its key has no tenant. Stored from
+/// `ClusterVersion.isolation`.
+///
+/// ```
+///   name:   sink/NAME or source/NAME
+///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained)
+///           | tenant | 0 | definition
+/// ```
+package struct StoredConnector: StoredRecord {
+    /// Whether messages leave the cluster or enter it.
+    package enum Role: String, CaseIterable, Sendable {
+        case sink, source
+    }
+
+    package static let kind = StoredKind.connector
+    package static let partitionsMax = 64
+    private static let definitionBytesMax = 1 << 20
+
+    package let role: Role
+    package let name: String
+    package let tenant: TenantName
+    /// A random number that distinguishes the queues from those of earlier records with this name.
+    package let number: UInt64
+    package let partitions: Int
+    /// JSON, which the module `Sinks` reads.
+    package var definition: [UInt8]
+    package var isPaused = false
+    /// The record is a tombstone, and is removed after its queues.
+    package var isDeleted = false
+    /// The matching retained messages have yet to be queued.
+    package var awaitsRetained = false
+
+    package init(
+        _ role: Role, name: String, tenant: TenantName, number: UInt64, partitions: Int,
+        definition: [UInt8]
+    ) {
+        self.role = role
+        self.name = name
+        self.tenant = tenant
+        self.number = number
+        self.partitions = partitions
+        self.definition = definition
+    }
+
+    package var key: StoredKey { .connector(role, name) }
+
+    package var problem: String? {
+        guard TenantName(name) != nil else {
+            return "the name of a \(role) must have 1 to 64 letters, digits, '-', '_' and '.', and "
+                + "cannot begin with '-' or '.'"
+        }
+        guard (1...Self.partitionsMax).contains(partitions) else {
+            return "a sink must have 1 to \(Self.partitionsMax) partitions"
+        }
+        return definition.count <= Self.definitionBytesMax ? nil : "the definition exceeds 1 MiB"
+    }
+
+    package var value: [UInt8] {
+        let flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
+        let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
+        return head + tenant.bytes + [0] + definition
+    }
+
+    package init?(key: StoredKey, value: [UInt8]) {
+        let parts = String(decoding: key.name, as: UTF8.self).split(separator: "/")
+        guard parts.count == 2, let role = Role(rawValue: String(parts[0])),
+            let end = value.dropFirst(10).firstIndex(of: 0),
+            let tenant = TenantName(String(decoding: value[10..<end], as: UTF8.self))
+        else { return nil }
+        self.init(
+            role, name: String(parts[1]), tenant: tenant,
+            number: UInt64(bigEndianBytes: value[...]), partitions: Int(value[8]),
+            definition: Array(value[(end + 1)...]))
+        guard problem == nil else { return nil }
+        isPaused = value[9] & 1 != 0
+        isDeleted = value[9] & 2 != 0
+        awaitsRetained = value[9] & 4 != 0
+    }
+}
