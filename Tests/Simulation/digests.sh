@@ -18,7 +18,7 @@ digest() {
         echo "$kind $seed failed; replay it with: $simulate $*"
         return 1
     fi
-    echo "$kind $seed $(grep -o 'digest [0-9a-f]*' <<<"$report")"
+    echo "$kind $seed $(grep -o 'digest [0-9a-f]*' <<<"$report" | xargs)"
 }
 export -f digest
 

@@ -15,6 +15,8 @@ enum NodeFault: String, CaseIterable {
     case oneWayPartition = "one-way partitions"
     /// A partition in which one node reaches both sides.
     case bridgedPartition = "bridged partitions"
+    /// One direction of one link is blocked.
+    case brokenLink = "broken links"
     /// Two splits of one range are requested at once, and a node crashes at one of the steps.
     case splitCrash = "crashes in a split"
     case pause = "pauses"
@@ -31,7 +33,7 @@ enum NodeFault: String, CaseIterable {
 /// Injects faults into the nodes of a rig, one at a time. The next fault starts when all nodes
 /// serve clients again.
 ///
-/// Each fault is a short script of actions. It affects a minority of the nodes, which may be a
+/// Each fault is a short script of actions. Most affect a minority of the nodes, which may be a
 /// majority of a range's voters. Only one node at a time loses its disk. Owned by a
 /// `SimulationRun`, which checks the results.
 final class FaultInjector {
@@ -67,7 +69,7 @@ final class FaultInjector {
         .splitCrash, .splitCrash, .crash, .crash, .crash, .shutdown, .shutdown, .partition,
         .partition, .partition,
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
-        .slowLinks, .rollingRestart, .replacement, .voterChange, .voterChange,
+        .slowLinks, .rollingRestart, .replacement, .voterChange, .voterChange, .brokenLink,
     ]
     /// The longest duration of a fault. The duration is random, so some faults end before any node
     /// detects them.
@@ -173,7 +175,8 @@ final class FaultInjector {
         case .oneWayPartition:
             let cut = random.chance(percent: 50) ? ways(few, others) : ways(others, few)
             return [.sever(cut), wait, .heal]
-        case .pause: return [.pause(few), wait, .heal]
+        case .brokenLink: return [.sever(ways([few[0]], [others[0]])), wait, .heal]
+        case .pause: return [.pause(random.chance(percent: 30) ? others : few), wait, .heal]
         case .slowLinks: return [.slow(few, latency()), wait, .heal]
         case .rollingRestart:
             return (few + others).flatMap { node -> [Action] in

@@ -95,17 +95,6 @@ package struct Journal: Sendable {
         return (deaths + returns + moves).contains { original.step <= $0 && $0 <= step }
     }
 
-    /// A delivery takes this many steps only over a slow link.
-    private static let slowSteps = 100
-
-    /// Whether a QoS 0 message may have waited for a partitioned node, or was on a slow link during
-    /// a leader change. A new leader cannot know which messages have overtaken it.
-    private func mayHaveWaited(_ original: Sent, until step: Int) -> Bool {
-        let changes = step - original.step < Self.slowSteps ? returns : returns + moves
-        return original.qos == .atMostOnce
-            && changes.contains { original.step <= $0 && $0 <= step }
-    }
-
     /// The number of steps within which a node returns a member's unacknowledged messages to the
     /// group, including the time for a leader election.
     private static let returnSteps = 2_500
@@ -198,7 +187,7 @@ package struct Journal: Sendable {
                 allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
                 && repeated.contains(message.payload)
             if isFirst, !mayReorder, isLater, serial < newest[orderingKey, default: -1],
-                !mayHaveWaited(original, until: step), !mayHaveBeenRefused
+                !mayHaveBeenRefused
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) after "

@@ -135,9 +135,10 @@ package final class ResubscribingClient {
         self.change = nil
     }
 
+    private var wanted: [String] { Self.filters.filter { filterStates[$0] == .wanted } }
+
     /// The final check. Lists the session's subscriptions, then publishes messages to test them.
-    package func verify(_ journal: inout Journal) {
-        let wanted = Self.filters.filter { filterStates[$0] == .wanted }
+    package func beginVerifying(_ journal: inout Journal) {
         guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {
             return journal.fail("\(client.clientID): listing its subscriptions failed")
         }
@@ -152,10 +153,10 @@ package final class ResubscribingClient {
             _ = admin.ask(
                 .publish(AdminPublish(tenant: .standard, message: message)), while: [client])
         }
-        _ = rig.run(500) {
-            client.receive()
-            return false
-        }
+    }
+
+    /// Call this when the messages of `beginVerifying` have had time to arrive.
+    package func endVerifying(_ journal: inout Journal) {
         for topic in Self.topics {
             let isOwed = wanted.contains { Journal.matches($0, topic) }
             let count = client.received.filter {

@@ -17,7 +17,8 @@ extension Rig {
 
     /// Describes the faults in the latest reports of the workers that have found one.
     var verificationFaults: [String] {
-        rigWorkers.map(\.worker.host).filter(\.verificationCounters.hasFaults).map { host in
+        rigWorkers.filter { $0.worker.host.verificationCounters.hasFaults }.map { rigWorker in
+            let host = rigWorker.worker.host
             let reports = host.ranges.compactMap { range -> VerificationReport? in
                 guard case .finished(let report) = host.verificationStatus(of: range.id) else {
                     return nil

@@ -4,66 +4,6 @@ import KV
 import Policy
 import RangeSimulation
 
-/// The size and the fault settings of a `Rig`.
-package struct RigOptions: Sendable {
-    /// The number of nodes, and the number of workers on each node.
-    package var nodes = 1
-    package var workers = 3
-    /// Gives a single node a disk and a cluster loop. Several nodes always have them.
-    package var hasDisk = false
-    /// The maximum number of voters of a range.
-    package var votersMax = 3
-    /// If true, loops are scheduled as in the real shell: a worker gets a turn only when it has
-    /// input or its deadline has passed, and the cluster loop sends node heartbeats. If false,
-    /// every loop gets a turn in every step, so a test may access a worker at any time.
-    package var mimicsShell = false
-    /// How far a node's wall clock is behind the others, in milliseconds, by node index from 0.
-    package var clocksBehind: [Int: UInt64] = [:]
-    package var rangesPerStore = 4
-    /// The number of nodes that replicate routes and retained messages.
-    package var copiesMax = NodeRegistry.defaultCopies
-    /// The zones, which the nodes take in turn. Empty if the nodes name none.
-    package var zones: [String] = []
-    /// The cluster versions of each node's first release. Empty if the nodes register none.
-    package var versions: [VersionRange] = []
-    /// The percentage of proposals, queries and responses that the range hosts drop, reject or
-    /// delay.
-    package var hostFaultPercent = 0
-    /// The maximum number of range splits while the rig runs.
-    package var splitsMax = 0
-    /// The number of trie nodes visited per page of a match. 0 means the node's default.
-    package var matchVisits = 0
-    /// The percentage of mail blocks that are delayed to a later turn. The order between two
-    /// workers is preserved.
-    package var lateMailPercent = 0
-    /// The percentage of authentications that complete in a later turn.
-    package var lateResponsePercent = 0
-    /// The size of changes, in bytes, after which a worker writes a checkpoint. Applies to
-    /// multi-node rigs.
-    package var layerBytesMax = RangeLimits.layerBytesMax
-    package var tenants = TenantStore()
-    /// If nil, every client is accepted under the user name that it sends.
-    package var authenticator: (any Authenticator)?
-    /// If nil, everything is allowed.
-    package var authoriser: (any Authoriser)?
-    /// Whether events are built and collected in `Rig.events`.
-    package var keepsEvents = false
-    package var limits = NodeLimitStore()
-    package var load = NodeLoad()
-    package var fanOut = FanOutLimits()
-    /// If nil, no load is measured, and ranges change only when the test changes them.
-    package var balancer: BalancerOptions?
-    /// How often each range is verified, or zero. Needs a disk.
-    package var verifyInterval = Duration.zero
-    /// If nil, tenants are limited only by their settings.
-    package var throttler: (any Throttler)?
-
-    package init() {}
-
-    /// Whether two worker indices belong to the same node.
-    func isSameNode(_ left: Int, _ right: Int) -> Bool { left / workers == right / workers }
-}
-
 /// Runs the workers of one or more nodes on a single thread. Time, the order of turns and the order
 /// of mail are derived from a seed.
 ///
@@ -79,9 +19,13 @@ package final class Rig {
     }
 
     /// One direction of the link between two nodes, by node index from 0.
-    struct Direction: Hashable {
+    package struct Direction: Hashable {
         var from: Int
         var to: Int
+
+        package init(from: Int, to: Int) { (self.from, self.to) = (from, to) }
+
+        package var reversed: Direction { Direction(from: to, to: from) }
     }
 
     /// The rig's state of a node, apart from its loops.
@@ -92,6 +36,8 @@ package final class Rig {
         /// Neither dead nor paused.
         var isRunning = true
         var isServing = false
+        /// The nodes with which this process has had no handshake, because the link is severed.
+        var unmet: [Int] = []
         /// The last step in which the node was paused or affected by a partition.
         var lastUnreachableStep: Int?
         /// How far the node's wall clock is ahead, in milliseconds.
@@ -148,9 +94,16 @@ package final class Rig {
     /// The indices, from 0, of the nodes that are partitioned from all other nodes.
     package var cutOff: Set<Int> = [] { didSet { recordFaults() } }
     /// The directions in which mail is blocked.
-    var severed: Set<Direction> = [] { didSet { recordFaults() } }
+    package var severed: Set<Direction> = [] {
+        didSet {
+            for node in nodes.indices where !nodes[node].unmet.isEmpty && !dead.contains(node) {
+                openLinks(of: node, to: nodes[node].unmet)
+            }
+            recordFaults()
+        }
+    }
     /// The nodes whose process is suspended.
-    var paused: Set<Int> = [] { didSet { recordFaults() } }
+    package var paused: Set<Int> = [] { didSet { recordFaults() } }
     /// The latency of mail between a node and any other node.
     var latencies: [Int: Duration] = [:]
     /// When the last block of a slow link arrives.
@@ -266,15 +219,20 @@ package final class Rig {
             consensus.append(loop)
             rigWorkers += workers
         }
-        openLinks(of: node)
+        openLinks(of: node, to: disks.indices.filter { $0 != node })
     }
 
-    /// Opens the links to and from a newly started process.
-    private func openLinks(of node: Int) {
+    /// Opens the links to and from a newly started process. A handshake needs both directions.
+    private func openLinks(of node: Int, to others: [Int]) {
+        nodes[node].unmet = others.filter {
+            let way = Direction(from: node, to: $0)
+            return severed.contains(way) || severed.contains(way.reversed)
+        }
+        let met = others.filter { !nodes[node].unmet.contains($0) }
         for index in rigWorkers.indices where !lateLinks.contains(index) {
             let own = self.node(of: index)
-            let peers =
-                own == node ? disks.indices.filter { $0 != node && !dead.contains($0) } : [node]
+            guard own == node || met.contains(own) else { continue }
+            let peers = own == node ? met.filter { !dead.contains($0) } : [node]
             let worker = rigWorkers[index].worker
             if options.mimicsShell { beginTurn(index) }
             for peer in peers {
@@ -284,7 +242,12 @@ package final class Rig {
         }
     }
 
-    private func workers(of node: Int) -> Range<Int> {
+    /// A random worker of a node, or of any node.
+    func anyWorker(of node: Int?, _ random: inout SeededRandom) -> Int {
+        (node ?? random.below(options.nodes)) * options.workers + random.below(options.workers)
+    }
+
+    func workers(of node: Int) -> Range<Int> {
         node * options.workers..<(node + 1) * options.workers
     }
 
@@ -399,6 +362,7 @@ package final class Rig {
                     isolated.contains(sender) || isolated.contains(receiver)
                     || from != to && (cutOff.contains(from) || cutOff.contains(to))
                     || severed.contains(Direction(from: from, to: to))
+                    || nodes[from].unmet.contains(to) || nodes[to].unmet.contains(from)
             }
         }
     }
@@ -506,6 +470,9 @@ package final class Rig {
         return connection.isLost || connection.isClosing && connection.output.isEmpty
     }
 
+    /// The server's side of a connection, or nil if the server has released it.
+    func connection(of link: Link) -> RigPort.Connection? { rigWorkers[link.worker].port[link.key] }
+
     /// Whether the server has released the connection.
     package func isForgotten(_ link: Link) -> Bool { rigWorkers[link.worker].port[link.key] == nil }
 
@@ -515,6 +482,8 @@ package final class Rig {
     }
 
     // MARK: Time
+
+    var milliseconds: Int { Int(now.nanoseconds(since: .zero) / 1_000_000) }
 
     /// One turn of every worker.
     package func step() {
@@ -572,11 +541,13 @@ package final class Rig {
     private func advance() {
         var next = now + .milliseconds(1)
         if !isMoving, slowUntil <= now {
-            let alive = rigWorkers.indices.filter { nodes[node(of: $0)].isRunning }
-            let loops = consensus.indices.filter { nodes[$0].isRunning }
-            let deadlines =
-                alive.map { rigWorkers[$0].deadline } + loops.map { consensus[$0].nextDeadline }
-            let earliest = deadlines.min() ?? next
+            var earliest = Instant.distantFuture
+            for (index, one) in rigWorkers.enumerated() where nodes[node(of: index)].isRunning {
+                earliest = min(earliest, options.mimicsShell ? one.wakesAt : one.deadline)
+            }
+            for (index, loop) in consensus.enumerated() where nodes[index].isRunning {
+                earliest = min(earliest, loop.nextDeadline)
+            }
             // Limit the jump, so that time does not run far past the condition that a test waits
             // for.
             next = max(next, min(earliest, now + .milliseconds(250)))
@@ -727,7 +698,7 @@ package final class Rig {
     private func carry(_ sendBuffer: SendBuffer, from address: WorkerAddress, _ sender: Int) {
         guard sendBuffer.mayHaveMail || !options.mimicsShell else { return }
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
-            if let receiver = index(of: block.address) {
+            if let receiver = index(of: block.address), !isForEndedProcess(sender, receiver) {
                 let route = UInt64(sender * mail.count + receiver)
                 runningDigest.add(.mail, step: steps, source: route, block.bytes.bytes)
                 let due = arrival(from: node(of: sender), at: node(of: receiver))
@@ -737,6 +708,14 @@ package final class Rig {
             isMoving = true
         }
         sendBuffer.settled()
+    }
+
+    /// Whether the sender does not know that the receiver has restarted. Its link drops such mail.
+    private func isForEndedProcess(_ sender: Int, _ receiver: Int) -> Bool {
+        let (from, to) = (node(of: sender), node(of: receiver))
+        guard nodes[to].unmet.contains(from) else { return false }
+        let worker = sender < rigWorkers.count ? sender : from * options.workers
+        return rigWorkers[worker].worker.host.nodeRegistry[id(of: to)]?.epoch != disks[to].epoch
     }
 
     private func arrival(from sender: Int, at receiver: Int) -> Instant {

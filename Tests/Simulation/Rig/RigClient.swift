@@ -34,7 +34,11 @@ package final class RigClient {
     private let rig: Rig
     package let version: ProtocolVersion
     package let clientID: String
-    package private(set) var link: Rig.Link?
+    package private(set) var link: Rig.Link? {
+        didSet { connection = link.flatMap(rig.connection) }
+    }
+    /// The other end of `link`. Clients poll it in every step, so they avoid the lookup.
+    private var connection: RigPort.Connection?
     package private(set) var connack: ConnackPacket?
     package private(set) var disconnect: DisconnectPacket?
     /// The number of connections that the server closed with 0x97.
@@ -75,7 +79,7 @@ package final class RigClient {
     }
 
     package var isConnected: Bool {
-        connack?.reasonCode == .success && link.map { rig.isOpen($0) } == true
+        connection?.isOpen == true && connack?.reasonCode == .success
     }
 
     // MARK: Sending
@@ -205,7 +209,9 @@ package final class RigClient {
 
     /// Handles all received bytes. A malformed packet is recorded in `complaints`.
     package func receive() {
-        guard let link else { return }
+        guard let link, let connection, !connection.isOpen || !connection.output.isEmpty else {
+            return
+        }
         let new = rig.take(link)
         if !new.isEmpty {
             input += new

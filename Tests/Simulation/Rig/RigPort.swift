@@ -32,6 +32,8 @@ package final class RigPort: WorkerPort {
 
         init(_ key: ConnectionKey) { self.key = key }
 
+        var isOpen: Bool { !isClosing && !isLost }
+
         /// Whether a poller would report an event for this connection.
         var isReadyToPoll: Bool {
             isLost || (isClosing || wasFull) && output.isEmpty
@@ -84,12 +86,16 @@ package final class RigPort: WorkerPort {
     }
 
     package func remove(_ key: ConnectionKey) {
+        self[key]?.isLost = true
         if key.rawValue < table.count { table[Int(key.rawValue)] = nil }
         connections.removeAll { $0.key == key }
     }
 
     /// Drops all connections and their buffered data, because the process has exited.
-    package func die() { (connections, table) = ([], []) }
+    package func die() {
+        for connection in connections { connection.isLost = true }
+        (connections, table) = ([], [])
+    }
 
     package subscript(key: ConnectionKey) -> Connection? {
         key.rawValue < table.count ? table[Int(key.rawValue)] : nil

@@ -42,13 +42,14 @@ package final class SimulatedActor {
     package private(set) var acknowledgedAt: [Int] = []
 
     package init(
-        _ rig: Rig, _ name: String, _ kind: Kind, isStored: Bool, isLeftAlone: Bool = false
+        _ rig: Rig, _ name: String, _ kind: Kind, isStored: Bool, isLeftAlone: Bool = false,
+        version: ProtocolVersion = .v5
     ) {
         self.rig = rig
         self.kind = kind
         self.isStored = isStored
         self.isLeftAlone = isLeftAlone
-        client = RigClient(rig, name)
+        client = RigClient(rig, name, version: version)
     }
 
     /// Whether this is a subscriber that is not a member of a shared subscription.
@@ -118,9 +119,11 @@ package final class SimulatedActor {
         client.publish(topic, payload, qos: qos, retain: true)
     }
 
+    /// Returns the payload.
+    @discardableResult
     package func publish(
         _ topic: String, _ qos: QoS, _ step: Int, _ journal: inout Journal
-    ) {
+    ) -> String {
         let orderingKey = "\(client.clientID) \(topic) \(qos.rawValue)"
         let serial = serials[orderingKey, default: 0]
         serials[orderingKey] = serial + 1
@@ -128,6 +131,7 @@ package final class SimulatedActor {
         journal.recordSent(
             payload, topic: topic, qos: qos, step: step, connection: client.connectionCount)
         client.publish(topic, payload, qos: qos)
+        return payload
     }
 
     // MARK: Receiving
@@ -139,7 +143,7 @@ package final class SimulatedActor {
             acknowledgedAt.append(step)
         }
         watchAbandoned(step, &journal)
-        if client.isConnected, !hasHandledConnack { handleConnack(&journal) }
+        if !hasHandledConnack, client.isConnected { handleConnack(&journal) }
         if let asked, let codes = client.responses[asked] {
             self.asked = nil
             if codes.allSatisfy({ !$0.isFailure }) {

@@ -197,6 +197,7 @@ package final class SimulationRun {
         if options.willClients > 0 { expiry.verify(&journal) }
         if options.resubscribers > 0 { checkAdminViews() }
         checkFinalRetained()
+        for resubscriber in resubscribers { resubscriber.endVerifying(&journal) }
         checkExpiredRemoved()
         checkVerifications()
         return report()
@@ -234,7 +235,7 @@ package final class SimulationRun {
         if connected < actors.count {
             journal.fail("\(connected) clients are counted, \(actors.count) are connected")
         }
-        for resubscriber in resubscribers { resubscriber.verify(&journal) }
+        for resubscriber in resubscribers { resubscriber.beginVerifying(&journal) }
         var reader = options.willClients > 0 ? [(expiry.client, true)] : []
         if let fresh { reader.append((fresh.client, true)) }
         manager.verify(

@@ -6,9 +6,13 @@ import Simulation
 //   simulate SEED [COUNT]  Runs COUNT seeds (default 1), starting at SEED.
 //   simulate cluster SEED [COUNT [NODES [STEPS]]]
 //                          The same with NODES nodes (default 3) and the faults of `NodeFault`.
+//                          Without STEPS, each seed's outages follow.
+//   simulate outages SEED [COUNT [NODES]]
+//                          Only the long outages of `OutageRun`.
 // A run is deterministic for a given seed.
 
-let isCluster = CommandLine.arguments.dropFirst().first == "cluster"
+let mode = CommandLine.arguments.dropFirst().first
+let isCluster = mode == "cluster" || mode == "outages"
 var options = isCluster ? SimulationOptions.dying : SimulationOptions()
 let arguments = CommandLine.arguments.dropFirst().compactMap(UInt64.init)
 if isCluster, let nodes = arguments.dropFirst(2).first { options.nodes = Int(clamping: nodes) }
@@ -22,11 +26,26 @@ func line(_ text: String) {
     _ = bytes.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress, $0.count) }
 }
 
-for seed in first..<(first + count) {
-    line("simulate \(isCluster ? "cluster " : "")\(seed)")
-    let report = SimulationRun(seed: seed, options).run()
+/// Prints the command first, because a broken invariant ends the process.
+func passes(_ command: String, _ run: () -> SimulationReport) -> Bool {
+    line("simulate " + command)
+    let report = run()
     line(report.text)
-    if !report.failures.isEmpty { failed += 1 }
+    return report.failures.isEmpty
+}
+
+for seed in first..<(first + count) {
+    var results: [Bool] = []
+    if mode != "outages" {
+        let command = isCluster ? "cluster \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
+        results.append(passes(command) { SimulationRun(seed: seed, options).run() })
+    }
+    if mode == "outages" || isCluster && arguments.count < 4 {
+        let nodes = max(options.nodes, 3)
+        results.append(
+            passes("outages \(seed) 1 \(nodes)") { OutageRun(seed: seed, nodes: nodes).run() })
+    }
+    if results.contains(false) { failed += 1 }
     // One seed is enough to catch a mutant.
     if failed > 0, getenv("APUS_MUTANT") != nil { exit(1) }
 }

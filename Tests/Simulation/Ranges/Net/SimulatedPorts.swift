@@ -57,7 +57,7 @@ package final class SimulatedStateStorePort: StateStorePort {
         case install(RangeID, KeyBounds?)
         case remove(RangeID, KeyBounds)
         case load(KeyBounds)
-        case checksum(ChecksumScan, ticket: UInt64)
+        case checksum(ChecksumResult, ticket: UInt64)
         /// Reports the completion of an earlier job to the host.
         case tell((RangeHost) -> Void)
     }
@@ -93,7 +93,14 @@ package final class SimulatedStateStorePort: StateStorePort {
 
     package func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {
         if isIngesting { return checksumsWaiting.append((request, ticket)) }
-        add(.checksum(ChecksumScan(request, view: store.snapshot(of: .all)), ticket: ticket))
+        // Scanning at once gives the same result as scanning a snapshot later, without the copy.
+        let scan = ChecksumScan(request, view: store)
+        while scan.result == nil {
+            _ = mustSucceed { () throws(StoreError) in
+                try scan.advance(ScanLimits(bytesMax: 1_024, rowsMax: 16))
+            }
+        }
+        add(.checksum(scan.result ?? .unavailable, ticket: ticket))
     }
 
     /// Flips a bit at the end of every stored row whose value ends with `ending`. Returns whether
@@ -129,6 +136,7 @@ package final class SimulatedStateStorePort: StateStorePort {
     /// Runs the jobs that are due and reports their results to the host.
     package func deliver(to host: RangeHost, at step: Int) {
         self.step = step
+        guard jobs.contains(where: { $0.step <= step }) else { return }
         let due = jobs.filter { $0.step <= step }
         jobs.removeAll { $0.step <= step }
         for (_, job) in due {
@@ -153,13 +161,7 @@ package final class SimulatedStateStorePort: StateStorePort {
             case .load(let bounds):
                 host.completeLoad(
                     store.scan(bounds, ScanLimits(bytesMax: 1_024, rowsMax: 16)))
-            case .checksum(let scan, let ticket):
-                while scan.result == nil {
-                    _ = mustSucceed { () throws(StoreError) in
-                        try scan.advance(ScanLimits(bytesMax: 1_024, rowsMax: 16))
-                    }
-                }
-                host.completeChecksum(ticket, scan.result ?? .unavailable)
+            case .checksum(let result, let ticket): host.completeChecksum(ticket, result)
             case .tell(let tell): tell(host)
             }
         }

@@ -1,0 +1,72 @@
+import Base
+import MQTT
+
+/// Publishers that keep sending through every outage, and their subscribers. Checks that messages
+/// arrive in order and without gaps, however long they had to wait.
+///
+/// While no node or link fails, every QoS 0 message must arrive too.
+final class OrderWorkload {
+    private static let interval = Duration.milliseconds(400)
+    private static let qos0Interval = Duration.milliseconds(8)
+    private static let inFlightMax = 60
+
+    /// Set this only while the cluster is whole.
+    var sendsQoS0 = false
+    var isPublishing = true
+    private let rig: Rig
+    private var publishers: [(steady: SteadyClient, qos: QoS)] = []
+    private var subscribers: [SteadyClient] = []
+    private var due = Instant.zero
+    private var qos0Due = Instant.zero
+
+    init(_ rig: Rig) {
+        self.rig = rig
+        let kinds: [(ProtocolVersion, QoS)] = [
+            (.v5, .exactlyOnce), (.v311, .atLeastOnce), (.v311, .exactlyOnce), (.v5, .atLeastOnce),
+        ]
+        for (number, (version, qos)) in kinds.enumerated() {
+            let name = "sender-\(number)"
+            publishers.append(
+                (SteadyClient(rig, name, .publisher, isStored: true, version: version), qos))
+        }
+        subscribers = (0..<3).map {
+            SteadyClient(rig, "receiver-\($0)", .subscriber("order"), isStored: $0 > 0)
+        }
+    }
+
+    var isConnected: Bool {
+        publishers.allSatisfy { $0.steady.actor.canAct }
+            && subscribers.allSatisfy { $0.actor.isSettled }
+    }
+
+    var isSettled: Bool { isConnected && publishers.allSatisfy { $0.steady.actor.isSettled } }
+
+    func act(_ random: inout SeededRandom, _ journal: inout Journal) {
+        for subscriber in subscribers { subscriber.act(&random, &journal) }
+        let isDue = isPublishing && rig.now >= due
+        if isDue { due = rig.now + Self.interval }
+        for (steady, qos) in publishers {
+            steady.act(&random, &journal)
+            if isDue, steady.actor.canAct, steady.client.sending.count < Self.inFlightMax {
+                steady.actor.publish("order", qos, rig.milliseconds, &journal)
+            }
+        }
+        guard sendsQoS0, rig.now >= qos0Due else { return }
+        qos0Due = rig.now + Self.qos0Interval
+        let sender = publishers[random.below(2)].steady.actor
+        let payload = sender.publish("order", .atMostOnce, rig.milliseconds, &journal)
+        journal.recordAcknowledged(payload)
+    }
+
+    func verify(_ journal: inout Journal) {
+        for (steady, _) in publishers {
+            for complaint in steady.client.complaints { journal.fail(complaint) }
+            journal.recordAcknowledged(steady.actor)
+        }
+        for subscriber in subscribers {
+            journal.checkReceived(subscriber.actor)
+            journal.checkDelivered(subscriber.actor)
+            journal.checkGaps(subscriber.actor)
+        }
+    }
+}

@@ -1,0 +1,109 @@
+import Base
+
+/// Checks which nodes serve clients, and that their readiness tells the truth.
+///
+/// From 10 s after the start of an outage until its end:
+/// - The ready nodes are a fully connected majority, if there is one, and they stay the same.
+/// - A ready node serves new clients, keeps its clients, and does not overstate the tolerated
+///   failures.
+/// - Any other node has no clients, and refuses a CONNECT at once.
+///
+/// A node that the outage spares is never declared dead, and keeps its clients if a majority exists.
+final class ServiceChecker {
+    static let settlingTime = Duration.seconds(10)
+
+    private let rig: Rig
+    private let probes: [NodeProbe]
+    /// The current outage, until the cluster has recovered from it.
+    private var outage: Outage?
+    /// Whether a fully connected group has a quorum of every range, wherever its voters are.
+    private var canServe = true
+    /// From this instant on, the cluster must be in a steady state.
+    private var steadyFrom = Instant.distantFuture
+    private var majority: [Int]?
+    private var findings: Set<String> = []
+    /// The number of new clients whose outcome was checked.
+    private(set) var checkedCount = 0
+
+    init(_ rig: Rig, _ admin: RigAdminClient) {
+        self.rig = rig
+        probes = (0..<rig.options.nodes).map { NodeProbe(rig, admin, node: $0) }
+    }
+
+    var isWhole: Bool { probes.allSatisfy { $0.isReady && $0.subscriber.actor.isSettled } }
+
+    var obstacles: [String] {
+        probes.compactMap { one in one.obstacles.first.map { "\(one.node): \($0)" } }
+    }
+
+    func begin(_ outage: Outage) {
+        self.outage = outage
+        canServe = probes.count - outage.largestGroup(of: probes.count) <= rig.options.votersMax / 2
+        steadyFrom = rig.now + Self.settlingTime
+    }
+
+    func recordHealing() { (steadyFrom, majority) = (.distantFuture, nil) }
+
+    func recordRecovery() { (outage, canServe, steadyFrom) = (nil, true, rig.now) }
+
+    func recordFencing(of node: Int, _ journal: inout Journal) {
+        if outage?.spares(node) != false {
+            fail("healthy node \(node) was declared dead", &journal)
+        }
+    }
+
+    func act(_ random: inout SeededRandom, _ journal: inout Journal) {
+        for probe in probes {
+            let hadClient = probe.subscriber.actor.subscribedSince != nil
+            probe.subscriber.act(&random, &journal)
+            if hadClient, probe.subscriber.actor.subscribedSince == nil, canServe,
+                outage?.spares(probe.node) != false || majority?.contains(probe.node) == true
+            {
+                fail("serving node \(probe.node) closed its clients", &journal)
+            }
+            if let outcome = probe.act(&random), probe.attemptBegan >= steadyFrom {
+                check(outcome, of: probe, &journal)
+            }
+        }
+        if rig.now >= steadyFrom, let outage { checkMajority(outage, &journal) }
+    }
+
+    /// With fewer voters than nodes, a large outage leaves a quorum to some ranges only.
+    private var isDecided: Bool { canServe || rig.options.votersMax == probes.count }
+
+    private func check(_ outcome: NodeProbe.Outcome, of probe: NodeProbe, _ journal: inout Journal)
+    {
+        guard outage?.stopped.contains(probe.node) != true else { return }
+        checkedCount += 1
+        if probe.isReady || outage == nil {
+            if outcome != .served { fail("ready node \(probe.node): \(outcome)", &journal) }
+        } else if isDecided {
+            if outcome != .refused { fail("unready node \(probe.node): \(outcome)", &journal) }
+            if probe.subscriber.client.isConnected {
+                fail("unready node \(probe.node) keeps its clients", &journal)
+            }
+        }
+    }
+
+    private func checkMajority(_ outage: Outage, _ journal: inout Journal) {
+        if let majority, probes.allSatisfy({ $0.isReady == majority.contains($0.node) }) { return }
+        let ready = probes.filter(\.isReady).map(\.node)
+        if let majority, isDecided {
+            fail("the ready nodes changed from \(majority) to \(ready)", &journal)
+        }
+        majority = ready
+        if !outage.connects(ready) { fail("ready nodes \(ready) are not connected", &journal) }
+        let spare = ready.count - (probes.count / 2 + 1)
+        guard isDecided else { return }
+        if spare < 0, canServe || !ready.isEmpty {
+            fail("ready nodes \(ready) are no majority: \(obstacles)", &journal)
+        }
+        for probe in probes where probe.isReady && probe.toleratedFailures > max(spare, 0) {
+            fail("node \(probe.node) overstates the tolerated failures", &journal)
+        }
+    }
+
+    private func fail(_ text: String, _ journal: inout Journal) {
+        if findings.insert(text).inserted { journal.fail("\(text), at \(rig.milliseconds)") }
+    }
+}
