@@ -6,6 +6,7 @@
 	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
 	elections digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
+	partitions presence \
 	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples login-cost
 
 # These variables tell the scripts where the programs are.
@@ -202,6 +203,7 @@ debug-seeds: deps ## simulate a few seeds in a debug build, which checks for ove
 	$(SWIFT) build -debug-info-format $(DEBUG_INFO) --build-path .build-debug --product simulate
 	.build-debug/debug/simulate 1 3
 	.build-debug/debug/simulate cluster 1 1 3 3000
+	.build-debug/debug/simulate outages 1 3
 
 simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n]
 	$(call build,simulate)
@@ -275,6 +277,15 @@ endurance: deps ## run three nodes for an hour under load, faults and splits [AR
 any-node: deps ## check that three nodes behave alike for clients [ARGS="--subscriptions 100000"]
 	$(call build,apus)
 	Tests/Checker/anynode.py $(ARGS)
+
+partitions: ## as root: cut links among three and five nodes [ARGS="--cut '1>2'"]
+	Packaging/install-deps.sh --cluster
+	$(call build,apus)
+	Tests/Checker/partitions.py $(ARGS)
+
+presence: deps ## check the retained status of devices through kills [ARGS="--kills 5"]
+	$(call build,apus)
+	Tests/Checker/presence.py $(ARGS)
 
 bad-input: ## as root: test garbage, wrong keys, copied nodes and full disks [ARGS=case]
 	Packaging/install-deps.sh --cluster
