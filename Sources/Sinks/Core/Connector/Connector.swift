@@ -1,0 +1,26 @@
+/// Speaks one protocol to one other system.
+///
+/// A connector is confined to one thread, which is never a loop. Its calls block, at most until
+/// its timeout or until its context is cancelled. It connects when needed, also after a failure.
+/// The caller decides when to retry.
+package protocol Connector: AnyObject {
+    /// Connects, or keeps the connection alive. Call it about once a second while idle.
+    func maintain() throws(ConnectorFailure)
+    func close()
+}
+
+/// Writes the messages of one partition to a destination.
+package protocol SinkConnector: Connector {
+    /// Sends a prefix of a batch in order, and waits for the destination to confirm it.
+    func send(_ batch: ArraySlice<SinkMessage>) -> SendResult
+}
+
+/// Reads messages from another system. What was not committed is received again after a failure.
+package protocol SourceConnector: Connector {
+    /// Becomes readable when there is input, once `receive` has returned an empty batch. Nil if
+    /// only `receive` can wait for input.
+    var descriptor: Int32? { get }
+    func receive(waiting: Duration) throws(ConnectorFailure) -> SourceBatch
+    /// Acknowledges everything that `receive` has returned.
+    func commit() throws(ConnectorFailure)
+}

@@ -1,0 +1,29 @@
+/// Why a connector made no progress. The reason is for the operator, and holds no secret.
+package struct ConnectorFailure: Error, Equatable, Sendable, CustomStringConvertible {
+    /// What has to change before a retry can succeed.
+    package enum Kind: Sendable {
+        /// Probably nothing.
+        case temporary
+        /// The definition, a secret or the destination's setup.
+        case configuration
+        /// The batch: the destination refuses one of the unconfirmed messages, or their total size.
+        case message
+    }
+
+    /// A reason may quote the other system, so it is cut to this many Unicode scalars.
+    package static let reasonLengthMax = 600
+
+    package var kind: Kind
+    package var reason: String
+    /// How long the destination has asked to be left alone.
+    package var retryAfter: Duration?
+
+    package init(_ kind: Kind, _ reason: String, retryAfter: Duration? = nil) {
+        self.kind = kind
+        self.reason = String(reason.unicodeScalars.prefix(Self.reasonLengthMax))
+            .split(whereSeparator: { $0.isWhitespace || $0 < " " }).joined(separator: " ")
+        self.retryAfter = retryAfter
+    }
+
+    package var description: String { reason }
+}

@@ -1,0 +1,151 @@
+import Policy
+
+/// The `http` of a sink.
+package struct HTTPDestination: Sendable {
+    /// How messages become a request's body.
+    enum Format: String {
+        /// A JSON array, a line for each message, and a request for each message.
+        case json, lines, single
+    }
+
+    /// The headers that frame, route or sign a request.
+    private static let reservedHeaders: Set = [
+        "connection", "content-length", "transfer-encoding", "accept-encoding", "expect", "upgrade",
+        "host", "webhook-id", "webhook-timestamp", "webhook-signature",
+    ]
+    private static let secretHeaders: Set = [
+        "authorization", "proxy-authorization", "cookie", "x-api-key",
+    ]
+
+    /// The scheme, host and port, which no message can change.
+    package let origin: String
+    let url: Template
+    package let method: String
+    let format: Format
+    /// For one message. Nil for the standard JSON object, or the payload with `single`.
+    let body: Template?
+    /// Includes the content type.
+    let headers: [(name: String, value: Template)]
+    package let tls: RemoteTLS?
+    package let proxy: RemoteAddress?
+    package let token: SecretFolder.File?
+    package let basicAuth: SecretFolder.File?
+    package let secretHeaders: SecretFolder.File?
+    package let signingSecret: SecretFolder.File?
+    package let timeout: Duration
+
+    init(in sink: DefinitionReader) throws(DefinitionError) {
+        let reader = try sink.object(
+            "http",
+            [
+                "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
+                "basicAuthFile", "headersFile", "secretFile", "timeout",
+            ])
+        (origin, url) = try reader.required("url", example: "https://example.org/in", Self.url)
+        method = try reader.choice("method", ["POST", "PUT", "PATCH"]) ?? "POST"
+        let isJSON = try reader.value("body", Template.init)?.looksLikeJSON
+        let chosen = try reader.choice("format", ["json", "lines", "single"]).flatMap(Format.init)
+        let format = chosen ?? (isJSON == false ? .lines : .json)
+        self.format = format
+        let given = try Self.headers(reader.object("headers", nil))
+        let type = given.first { $0.name.lowercased() == "content-type" }?.value
+        let standard = try Template(Self.contentType(format, isJSON: isJSON))
+        headers = type == nil ? given + [("Content-Type", standard)] : given
+        body = try reader.value("body") { text throws(DefinitionError) in
+            try Self.body(text, format, contentType: String(lossy: type?.start ?? []).lowercased())
+        }
+        tls = try RemoteTLS(in: reader)
+        proxy = try reader.value("proxy") { text throws(DefinitionError) in
+            try RemoteAddress(text, defaultPort: 3128)
+        }
+        token = try reader.file("tokenFile")
+        basicAuth = try reader.file("basicAuthFile")
+        secretHeaders = try reader.file("headersFile")
+        signingSecret = try reader.file("secretFile")
+        timeout = try reader.timeout()
+        if token != nil { try reader.refuse(["basicAuthFile"], with: "tokenFile") }
+        if tls != nil, !origin.hasPrefix("https") {
+            throw reader.error("tls", "has no effect on this URL", "begin the URL with https://")
+        }
+    }
+
+    /// Whether the URL or a header depends on the message.
+    package var hasVaryingTarget: Bool {
+        !url.isConstant || headers.contains { !$0.value.isConstant }
+    }
+
+    private static func url(_ text: String) throws(DefinitionError) -> (String, Template) {
+        var template = try Template(text)
+        let start = String(lossy: template.start).lowercased()
+        guard let scheme = ["http://", "https://"].first(where: start.hasPrefix) else {
+            throw DefinitionError("is not an HTTP URL", "begin it with http:// or https://")
+        }
+        let authority = start.dropFirst(scheme.count).prefix { $0 != "/" && $0 != "?" }
+        guard template.isConstant || authority.endIndex < start.endIndex else {
+            throw DefinitionError(
+                "has a placeholder in its host", "use them only after the first /")
+        }
+        guard !authority.contains("@") else {
+            throw DefinitionError("contains a user name or password", "use basicAuthFile")
+        }
+        guard (try? RemoteAddress(String(authority), defaultPort: 80)) != nil else {
+            throw DefinitionError("has no valid host and port", "write \(scheme)HOST:PORT/PATH")
+        }
+        guard template.sample("").allSatisfy({ $0 > 0x20 && $0 < 0x7F && !"#<>".utf8.contains($0) })
+        else {
+            throw DefinitionError(
+                "has a space, one of #<>, or a character that is not ASCII", "percent-encode it")
+        }
+        var escaping = Escaping.url
+        for (index, placeholder) in template.placeholders.enumerated() {
+            if placeholder.prefix.contains(UInt8(ascii: "?")) { escaping = .query }
+            template.placeholders[index].escaping = escaping
+        }
+        return (scheme + authority, template)
+    }
+
+    private static func headers(
+        _ reader: DefinitionReader
+    ) throws(DefinitionError) -> [(name: String, value: Template)] {
+        try reader.names.map { name throws(DefinitionError) in
+            guard name.isWord(orHas: "-_."), !reservedHeaders.contains(name.lowercased()) else {
+                throw reader.error(name, "is not a header that a sink may set", "remove it")
+            }
+            guard !secretHeaders.contains(name.lowercased()) else {
+                throw reader.error(
+                    name, "is a secret, and definitions are not encrypted",
+                    "use tokenFile, basicAuthFile or headersFile")
+            }
+            let value = try reader.required(name, example: "${topic}", Template.init)
+            guard value.sample("").allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
+                throw reader.error(name, "has a control character", "write it on one line")
+            }
+            return (name, value.escaping(.header))
+        }
+    }
+
+    /// `isJSON` is nil without a template.
+    private static func contentType(_ format: Format, isJSON: Bool?) -> String {
+        switch format {
+        case .json: "application/json"
+        case .lines: isJSON == false ? "text/plain; charset=utf-8" : "application/x-ndjson"
+        case .single: isJSON == true ? "application/json" : "application/octet-stream"
+        }
+    }
+
+    private static func body(
+        _ text: String, _ format: Format, contentType: String
+    ) throws(DefinitionError) -> Template {
+        guard !text.trimmed.isEmpty else { throw DefinitionError("is empty", "remove it") }
+        let template = try Template(format == .single ? text : text.trimmed)
+        if format == .json || template.looksLikeJSON || contentType.contains("json") {
+            return try template.asJSON(perLine: format == .lines)
+        }
+        if format == .lines {
+            return template.isSingleField
+                ? template.escaping(.wholeLine) : try template.asLineProtocol()
+        }
+        let isForm = contentType.contains("urlencoded") && !template.isSingleField
+        return isForm ? template.escaping(.query) : template
+    }
+}

@@ -1,0 +1,38 @@
+/// The `postgres` of a sink.
+package struct PostgresDestination: Sendable {
+    package let address: RemoteAddress
+    package let database: String
+    package let user: String
+    package let password: SecretFolder.File?
+    package let tls: RemoteTLS?
+    package let statement: SQLStatement
+    /// The quoted name of the table that holds each partition's last sequence number.
+    package let progressTable: String?
+    package let timeout: Duration
+
+    init(in sink: DefinitionReader) throws(DefinitionError) {
+        let reader = try sink.object(
+            "postgres",
+            [
+                "address", "database", "user", "passwordFile", "tls", "table", "columns",
+                "statement", "progressTable", "timeout",
+            ])
+        address = try reader.required("address", example: "db.example.org:5432") {
+            text throws(DefinitionError) in try RemoteAddress(text, defaultPort: 5432)
+        }
+        database = try reader.required("database", example: "iot", SQLStatement.name)
+        user = try reader.required("user", example: "apus", SQLStatement.name)
+        password = try reader.file("passwordFile")
+        tls = try RemoteTLS(in: reader, extras: ["serverName"])
+        progressTable = try reader.value("progressTable", SQLStatement.table)
+        timeout = try reader.timeout()
+        if try reader.one(of: ["table", "statement"]) == "table" {
+            statement = try SQLStatement(
+                insertingInto: reader.required("table", example: "messages", SQLStatement.table),
+                columns: reader.object("columns", nil))
+        } else {
+            try reader.refuse(["columns"], with: "statement")
+            statement = try reader.required("statement", example: "INSERT …", SQLStatement.init)
+        }
+    }
+}

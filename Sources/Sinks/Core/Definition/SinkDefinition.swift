@@ -1,0 +1,101 @@
+import Policy
+
+/// A validated sink. It names secret files, and holds none of their contents.
+package struct SinkDefinition: Sendable {
+    /// What a full queue does with another message.
+    package enum WhenFull: String, Sendable {
+        case refuse, dropOldest
+    }
+
+    /// The bound of a stored queue.
+    package struct QueueLimit: Equatable, Sendable {
+        /// Nil if only the cluster's limit applies.
+        package let queueBytes: Int?
+        package let whenFull: WhenFull
+
+        static let fields = ["queueBytes", "whenFull"]
+
+        init(_ reader: DefinitionReader) throws(DefinitionError) {
+            queueBytes = try reader.size("queueBytes", in: (1 << 10)...(1 << 44))
+            let choice = try reader.choice("whenFull", ["refuse", "dropOldest"])
+            whenFull = choice.flatMap(WhenFull.init) ?? .refuse
+        }
+    }
+
+    /// A batch is sent when it reaches one of these limits.
+    package struct Batch: Equatable, Sendable {
+        package let messages: Int
+        package let bytes: Int
+        package let delay: Duration
+    }
+
+    package static let partitionsMax = 64
+
+    package let name: String
+    package let tenant: TenantName
+    package let topics: [String]
+    package let partitions: Int
+    package let queueBytes: Int?
+    package let whenFull: WhenFull
+    package let deadLetters: QueueLimit
+    package let batch: Batch
+    /// Whether a new filter also queues the retained messages that it matches.
+    package let replaysRetained: Bool
+    package let condition: Condition?
+    package let destination: SinkDestination
+    /// The definition as it was written, without white space.
+    package let json: [UInt8]
+
+    package init(name: String, json: [UInt8]) throws(DefinitionError) {
+        let fields = [
+            "tenant", "topics", "where", "partitions", "deadLetters", "batch", "retained",
+        ]
+        let reader = try DefinitionReader(
+            name: name, json: json, fields: fields + QueueLimit.fields + SinkDestination.kinds)
+        self.name = name
+        self.json = reader.json
+        tenant = try reader.value("tenant", DefinitionReader.name) ?? .standard
+        topics = try reader.list("topics", example: "devices/#", TopicText.filter)
+        partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
+        let queue = try QueueLimit(reader)
+        (queueBytes, whenFull) = (queue.queueBytes, queue.whenFull)
+        deadLetters = try QueueLimit(reader.object("deadLetters", QueueLimit.fields))
+        replaysRetained = try reader.flag("retained") ?? false
+        condition = try reader.value("where", Condition.init)
+        destination = try SinkDestination(reader, topics: topics)
+        let limits = try reader.object("batch", ["messages", "bytes", "delay"])
+        let delay = destination.defaultDelay
+        batch = Batch(
+            messages: try limits.number("messages", in: 1...10_000) ?? 1_000,
+            bytes: try limits.size("bytes", in: 1...(16 << 20)) ?? 512 << 10,
+            delay: try limits.duration("delay", in: .zero ... .seconds(60)) ?? delay)
+        guard partitions == 1 || !isTwoWay else {
+            throw reader.error(
+                "partitions", "must be 1, because a two-way bridge has one connection", "remove it")
+        }
+    }
+
+    /// Whether the sink's connector is a source too.
+    package var isTwoWay: Bool {
+        if case .mqtt(let bridge) = destination { bridge.inbound != nil } else { false }
+    }
+
+    /// Why this sink and a source cannot both exist, or nil if they can.
+    package func conflict(with source: SourceDefinition) -> DefinitionError? {
+        guard case .mqtt(let bridge) = destination, case .mqtt(let remote, _) = source.origin,
+            bridge.remote.address == remote.address
+        else { return nil }
+        let pair = "of sink \(name) and source \(source.name)"
+        let remedy = "for a two-way bridge, use mqtt.inbound in the sink instead of a source"
+        if let id = remote.clientID, id == bridge.remote.clientID, partitions == 1 {
+            return DefinitionError(
+                field: "mqtt.clientID", problem: "\(pair) is the same", remedy: remedy)
+        }
+        guard source.returnsMessages(of: self),
+            !remote.mayUseVersion5 || !bridge.remote.mayUseVersion5
+        else { return nil }
+        return DefinitionError(
+            field: "topics", problem: "\(pair) overlap, and MQTT 3.1.1 would return each message",
+            remedy: remedy)
+    }
+}

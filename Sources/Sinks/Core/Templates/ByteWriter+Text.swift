@@ -1,0 +1,103 @@
+import Base
+import MQTT
+
+/// Writes text without creating strings.
+extension ByteWriter {
+    /// The bytes that `body` writes.
+    static func collect(_ body: (inout ByteWriter) -> Void) -> [UInt8] {
+        var writer = ByteWriter()
+        body(&writer)
+        return writer.array
+    }
+
+    mutating func append(ascii text: StaticString) {
+        append(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+    }
+
+    /// Pads with zeros to `width` digits.
+    mutating func append(decimal value: UInt64, width: Int = 1) {
+        var (digits, rest) = (0, value)
+        while rest > 0 || digits < width { (digits, rest) = (digits + 1, rest / 10) }
+        rest = value
+        append(count: digits) { start in
+            for offset in (0..<digits).reversed() {
+                start.storeBytes(of: 0x30 + UInt8(rest % 10), toByteOffset: offset, as: UInt8.self)
+                rest /= 10
+            }
+        }
+    }
+
+    mutating func append(hex byte: UInt8) {
+        let digits: StaticString = "0123456789ABCDEF"
+        append(digits.utf8Start[Int(byte >> 4)])
+        append(digits.utf8Start[Int(byte & 15)])
+    }
+
+    /// Appends `2026-12-31T23:59:59.000Z`. The calculation starts years in March, so that the leap
+    /// day is the last day of a year, and divides time into eras of 400 years.
+    mutating func append(utc time: WallTime) {
+        let seconds = time.milliseconds / 1_000
+        let (era, day) = (seconds / 86_400 + 719_468).quotientAndRemainder(dividingBy: 146_097)
+        let leapDays: UInt64 = day / 1_460 - day / 36_524 + day / 146_096
+        let year = (day - leapDays) / 365
+        let yearStart: UInt64 = 365 * year + year / 4 - year / 100
+        let month: UInt64 = (5 * (day - yearStart) + 2) / 153
+        let monthStart: UInt64 = (153 * month + 2) / 5
+        func part(_ value: UInt64, _ width: Int, _ separator: StaticString) {
+            append(decimal: value, width: width)
+            append(ascii: separator)
+        }
+        part(era * 400 + year + month / 10, 4, "-")
+        part((month + 2) % 12 + 1, 2, "-")
+        part(day - yearStart - monthStart + 1, 2, "T")
+        part(seconds / 3_600 % 24, 2, ":")
+        part(seconds / 60 % 60, 2, ":")
+        part(seconds % 60, 2, ".")
+        part(time.milliseconds % 1_000, 3, "Z")
+    }
+
+    /// Appends valid UTF-8 as the inside of a JSON string.
+    mutating func append(escapedForJSON text: UnsafeRawBufferPointer) {
+        var start = 0
+        for at in 0..<text.count where text[at] < 0x20 || text[at] == 0x22 || text[at] == 0x5C {
+            append(UnsafeRawBufferPointer(rebasing: text[start..<at]))
+            append(ascii: "\\")
+            start = at
+            guard text[at] < 0x20 else { continue }
+            append(ascii: "u00")
+            append(hex: text[at])
+            start += 1
+        }
+        append(UnsafeRawBufferPointer(rebasing: text[start...]))
+    }
+}
+
+extension UnsafeRawBufferPointer {
+    /// Whether the bytes are UTF-8 without U+0000.
+    package var isText: Bool { passes(.text) }
+
+    func passes(_ options: TextScan.Options) -> Bool {
+        TextScan.check(RawSpan(_unsafeBytes: self), ByteRange(offset: 0, count: count), options)
+            == .valid
+    }
+}
+
+extension UInt8 {
+    var scalar: Unicode.Scalar { Unicode.Scalar(self) }
+    var isDecimalDigit: Bool { self &- 0x30 < 10 }
+    var isLetterOrDigit: Bool { isDecimalDigit || (self | 0x20) &- 0x61 < 26 }
+    var isBlank: Bool { self == 0x20 || self == 0x09 || isLineBreak }
+    var isLineBreak: Bool { self == 0x0A || self == 0x0D }
+}
+
+extension String {
+    init(lossy bytes: some Collection<UInt8>) { self.init(decoding: bytes, as: UTF8.self) }
+
+    /// Whether the text is not empty, and has only ASCII letters, digits and the `others`.
+    func isWord(orHas others: String) -> Bool {
+        !isEmpty && utf8.allSatisfy { $0.isLetterOrDigit || others.utf8.contains($0) }
+    }
+
+    /// The start of the text in quotes, for an error message.
+    var excerpt: String { "'\(String(unicodeScalars.prefix(60)))'" }
+}

@@ -1,0 +1,93 @@
+import Base
+
+/// Builds one request of an HTTP sink from consecutive messages with the same URL and headers.
+package struct HTTPBatch: ~Copyable {
+    /// A body of this size takes no further message.
+    private static let bodyBytesMax = 16 << 20
+    /// The limit on what a message may make of the URL or of a header.
+    private static let lineBytesMax = 8_000
+
+    private let destination: HTTPDestination
+    private let hasVaryingTarget: Bool
+    private var body = ByteWriter(capacity: 4_096)
+    /// The URL, and then the value of each header. Empty before the first message.
+    private var target: [[UInt8]] = []
+
+    package init(_ destination: HTTPDestination) {
+        self.destination = destination
+        hasVaryingTarget = destination.hasVaryingTarget
+    }
+
+    package var isEmpty: Bool { target.isEmpty }
+    package var url: String { String(lossy: target.first ?? []) }
+
+    package var headers: [(name: String, value: String)] {
+        zip(destination.headers, target.dropFirst()).map { ($0.name, String(lossy: $1)) }
+    }
+
+    /// Returns false if the message needs another request. The batch is then unchanged, as it is
+    /// after an error.
+    package mutating func add(_ message: SinkMessage) throws(TemplateError) -> Bool {
+        let (isFirst, start) = (isEmpty, body.count)
+        if !isFirst, destination.format == .single || start >= Self.bodyBytesMax { return false }
+        let own = isFirst || hasVaryingTarget ? try target(of: message) : nil
+        if !isFirst, let own, own != target { return false }
+        if destination.format == .json { body.append(ascii: isFirst ? "[" : ",") }
+        do {
+            try write(message)
+        } catch {
+            body.truncate(to: start)
+            throw error
+        }
+        if destination.format == .lines { body.append(ascii: "\n") }
+        if let own { target = own }
+        return true
+    }
+
+    /// Returns the body. Call it once, after the last message.
+    package mutating func finish() -> [UInt8] {
+        if destination.format == .json { body.append(ascii: "]") }
+        return body.array
+    }
+
+    private func target(of message: SinkMessage) throws(TemplateError) -> [[UInt8]] {
+        var fields = MessageFields(message)
+        var lines: [[UInt8]] = []
+        for template in [destination.url] + destination.headers.map(\.value) {
+            let line = try template.render(&fields)
+            guard line.count <= Self.lineBytesMax || template.isConstant else {
+                throw TemplateError("the URL or a header is longer than \(Self.lineBytesMax) bytes")
+            }
+            lines.append(line)
+        }
+        return lines
+    }
+
+    private mutating func write(_ message: SinkMessage) throws(TemplateError) {
+        if let template = destination.body {
+            var fields = MessageFields(message)
+            try template.write(&fields, to: &body)
+        } else if destination.format == .single {
+            body.append(message.payload)
+        } else {
+            Self.writeObject(message, to: &body)
+        }
+    }
+
+    private static func writeObject(_ message: SinkMessage, to body: inout ByteWriter) {
+        body.append(ascii: #"{"id":""#)
+        message.id.write(to: &body)
+        body.append(ascii: #"","topic":""#)
+        message.topic.withUnsafeBytes { body.append(escapedForJSON: $0) }
+        body.append(ascii: #"","time":""#)
+        body.append(utc: message.time)
+        if message.payload.withUnsafeBytes(\.isText) {
+            body.append(ascii: #"","payload":""#)
+            message.payload.withUnsafeBytes { body.append(escapedForJSON: $0) }
+        } else {
+            body.append(ascii: #"","payloadBase64":""#)
+            body.append(Base64.encode(message.payload))
+        }
+        body.append(ascii: #""}"#)
+    }
+}

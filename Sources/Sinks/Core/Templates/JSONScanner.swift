@@ -1,0 +1,124 @@
+/// Steps over JSON (RFC 8259) in place, and checks its syntax. It allocates nothing.
+struct JSONScanner {
+    static let depthMax = 64
+
+    let bytes: UnsafeRawBufferPointer
+    /// Never beyond the end of `bytes`.
+    private(set) var offset = 0
+
+    init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
+    var isAtEnd: Bool { offset == bytes.count }
+    /// Zero at the end. JSON has no such byte.
+    private var next: UInt8 { isAtEnd ? 0 : bytes[offset] }
+
+    mutating func skipBlanks() { while next.isBlank { offset += 1 } }
+
+    /// Steps over a value and the white space around it, and returns where the value lies.
+    mutating func value(depth: Int = 0) -> Range<Int>? {
+        skipBlanks()
+        let start = offset
+        let isValid =
+            switch next.scalar {
+            case "\"": string()
+            case "{", "[": depth < Self.depthMax && children(depth: depth + 1) { _, _ in }
+            case "t": take("true")
+            case "f": take("false")
+            case "n": take("null")
+            default: number()
+            }
+        let end = offset
+        skipBlanks()
+        return isValid ? start..<end : nil
+    }
+
+    /// Steps over an object or an array. A name includes its quotes, and is empty in an array.
+    mutating func children(
+        depth: Int = 0, _ visit: (_ name: Range<Int>, _ value: Range<Int>) -> Void
+    ) -> Bool {
+        let isObject = take("{")
+        guard isObject || take("[") else { return false }
+        skipBlanks()
+        if take(isObject ? "}" : "]") { return true }
+        repeat {
+            skipBlanks()
+            let start = offset
+            guard !isObject || string() else { return false }
+            let name = start..<offset
+            skipBlanks()
+            guard !isObject || take(":"), let value = value(depth: depth) else { return false }
+            visit(name, value)
+        } while take(",")
+        return take(isObject ? "}" : "]")
+    }
+
+    mutating func number() -> Bool {
+        _ = take("-")
+        guard take("0") || digits(), !take(".") || digits() else { return false }
+        guard take("e") || take("E") else { return true }
+        _ = take("+") || take("-")
+        return digits()
+    }
+
+    mutating func string() -> Bool {
+        guard take("\"") else { return false }
+        while next >= 0x20 {
+            if take("\"") { return true }
+            if next.scalar != "\\" {
+                offset += 1
+            } else if escape() == nil {
+                return false
+            }
+        }
+        return false
+    }
+
+    /// Decodes the inside of a valid string. Half a surrogate pair becomes U+FFFD.
+    mutating func unescaped() -> [UInt8] {
+        var text: [UInt8] = []
+        while !isAtEnd {
+            var units: [UInt16] = []
+            while let unit = escape() { units.append(unit) }
+            if !units.isEmpty {
+                text += String(decoding: units, as: UTF16.self).utf8
+            } else if !isAtEnd {
+                text.append(next)
+                offset += 1
+            }
+        }
+        return text
+    }
+
+    private mutating func escape() -> UInt16? {
+        guard take("\\"), !isAtEnd else { return nil }
+        let letter = next
+        offset += 1
+        switch letter.scalar {
+        case "\"", "\\", "/": return UInt16(letter)
+        case "b": return 0x08
+        case "t": return 0x09
+        case "n": return 0x0A
+        case "f": return 0x0C
+        case "r": return 0x0D
+        case "u" where next.isLetterOrDigit && offset + 4 <= bytes.count:
+            offset += 4
+            return UInt16(String(lossy: bytes[(offset - 4)..<offset]), radix: 16)
+        default: return nil
+        }
+    }
+
+    private mutating func digits() -> Bool {
+        let start = offset
+        while next.isDecimalDigit { offset += 1 }
+        return offset > start
+    }
+
+    @inline(__always)
+    private mutating func take(_ token: StaticString) -> Bool {
+        let count = token.utf8CodeUnitCount
+        guard offset + count <= bytes.count else { return false }
+        for at in 0..<count where bytes[offset + at] != token.utf8Start[at] { return false }
+        offset += count
+        return true
+    }
+}

@@ -1,0 +1,94 @@
+/// A statement for PostgreSQL. Its text is fixed, and every value is a bound parameter.
+package struct SQLStatement: Sendable {
+    private static let defaultColumns = ["id", "topic", "time", "payload"]
+
+    /// With `$1`, `$2` and so on.
+    package private(set) var text = ""
+    private var parameters: [Template] = []
+
+    /// Makes a parameter of each placeholder.
+    init(_ source: String) throws(DefinitionError) {
+        let template = try Template(source)
+        guard !template.isConstant else {
+            throw DefinitionError(
+                "has no placeholder", "write it like INSERT INTO t VALUES (${topic}, ${payload})")
+        }
+        for placeholder in template.placeholders {
+            guard !Self.endsInQuoteOrComment(placeholder.prefix[...]) else {
+                throw DefinitionError(
+                    "has \(placeholder.source) in quotes or in a comment",
+                    "write it without quotes, because it becomes a bound parameter")
+            }
+            parameters.append(Template(only: placeholder))
+            text += String(lossy: placeholder.prefix) + "$\(parameters.count)"
+        }
+        text += String(lossy: template.suffix)
+    }
+
+    init(insertingInto table: String, columns: DefinitionReader) throws(DefinitionError) {
+        for name in columns.names {
+            parameters.append(try columns.required(name, example: "${payload}", Template.payload))
+            guard (try? Self.name(name)) != nil else {
+                throw columns.error(name, "is not the name of a column", "use 1 to 63 bytes")
+            }
+        }
+        let names = parameters.isEmpty ? Self.defaultColumns : columns.names
+        if parameters.isEmpty {
+            for name in names { parameters.append(try Template("${\(name)}")) }
+        }
+        let list = names.map(Self.quoted).joined(separator: ", ")
+        let values = names.indices.map { "$\($0 + 1)" }.joined(separator: ", ")
+        text = "INSERT INTO \(table) (\(list)) VALUES (\(values))"
+    }
+
+    package var parameterCount: Int { parameters.count }
+
+    /// Nil stands for NULL.
+    package func values(for message: SinkMessage) throws(TemplateError) -> [[UInt8]?] {
+        var fields = MessageFields(message)
+        var bytes = 0
+        return try parameters.map { parameter throws(TemplateError) in
+            let value = try parameter.renderNullable(&fields)
+            bytes += value?.count ?? 0
+            guard bytes <= Template.outputBytesMax else {
+                throw TemplateError("the row is larger than \(Template.outputBytesMax) bytes")
+            }
+            return value
+        }
+    }
+
+    static func name(_ text: String) throws(DefinitionError) -> String {
+        guard (1...63).contains(text.utf8.count), !text.utf8.contains(0), !text.contains("${")
+        else {
+            throw DefinitionError("is not a valid name", "use 1 to 63 bytes, without placeholders")
+        }
+        return text
+    }
+
+    /// Quotes `table` or `schema.table`.
+    static func table(_ text: String) throws(DefinitionError) -> String {
+        try text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
+            .map(String.init).map(name).map(quoted).joined(separator: ".")
+    }
+
+    private static func quoted(_ name: String) -> String {
+        "\"" + String(lossy: name.utf8.flatMap { $0.scalar == "\"" ? [$0, $0] : [$0] }) + "\""
+    }
+
+    /// Finds the usual mistakes early. The server finds the others, when it counts the parameters.
+    private static func endsInQuoteOrComment(_ text: ArraySlice<UInt8>) -> Bool {
+        let pairs = [("'", "'"), ("\"", "\""), ("--", "\n"), ("/*", "*/"), ("$$", "$$")]
+        var rest = text
+        while !rest.isEmpty {
+            guard let (open, close) = pairs.first(where: { rest.starts(with: $0.0.utf8) }) else {
+                rest.removeFirst()
+                continue
+            }
+            guard let end = rest.dropFirst(open.count).firstRange(of: close.utf8) else {
+                return true
+            }
+            rest = rest[end.upperBound...]
+        }
+        return false
+    }
+}
