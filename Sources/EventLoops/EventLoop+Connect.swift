@@ -133,6 +133,13 @@ extension EventLoop {
         return .started(id)
     }
 
+    /// Whether the peer's kernel has accepted an outgoing connection. With TLS, that is before
+    /// `connected`.
+    package func isEstablished(_ id: ConnectionID) -> Bool {
+        guard let record = table.find(id) else { return false }
+        return record.pointee.stage != .connecting && !record.pointee.flags.contains(.closing)
+    }
+
     /// Returns a socket that has started connecting, or a negated errno.
     private func openSocket(to address: ListenerAddress, _ options: ConnectOptions) -> Int32 {
         let family: Int32

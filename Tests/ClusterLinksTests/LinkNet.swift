@@ -131,6 +131,7 @@ final class LinkNet {
         random = seed.random()
         self.workers = workers
         var options = LinkOptions()
+        options.lazyConfirmBytes = 0
         options.blockBytesMax = 60_000
         options.unconfirmedMax = 200_000
         options.mailBacklogMax = 30_000

@@ -141,6 +141,7 @@ final class LinkRig {
     ) throws {
         self.poller = poller
         var options = LinkOptions()
+        options.lazyConfirmBytes = 0
         change(&options)
         for id in 1...count {
             nodes.append(

@@ -246,6 +246,19 @@ struct LeaseTests {
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
     }
 
+    @Test("a leader does not count its own pause as the silence of a node")
+    func ownPause() {
+        let stage = LeaderFixture(
+            .system, machine: NodeRegistryMachine(loops: [LeaderFixture.address(1)]))
+        requestLease(1, from: stage)
+        stage.pass(RangeLimits.workerStallMax * 2)
+        requestLease(2, from: stage)
+        #expect(stage.take(.leaseGrant, to: 2).count == 2)
+        for _ in 0..<20 { stage.pass(RangeLimits.leaseRenewAfter) }
+        requestLease(3, from: stage)
+        #expect(stage.take(.leaseGrant, to: 2).isEmpty)
+    }
+
     /// Returns the new leader of an inbox range, in a cluster where nodes 1 and 2 are alive.
     private func newOwnerLeader() -> LeaderFixture {
         let stage = LeaderFixture(.inbox)

@@ -144,6 +144,8 @@ let eventSamples: [(name: String, event: Event)] = [
     ("RANGE_UNRESOLVED", .node(.verification(.unresolved(range: "x", nodes: [1])))),
     ("QUEUE_NEARLY_FULL", .session(.queueNearlyFull(queuedMessages: 1))),
     ("SUBSCRIBER_ISOLATED", .session(.subscriberIsolated(seconds: 1))),
+    ("LINK_BROKEN", .node(.cluster(.linkBroken(from: member, to: member, excluded: [member])))),
+    ("LINK_RESTORED", .node(.cluster(.linkRestored(from: member, to: member)))),
 ]
 
 private let member = ClusterEvent.Member(id: 1, name: "x", address: "x")

@@ -24,7 +24,11 @@ enum ClusterEndpoint {
         }
         return .json(
             NodeList(
-                nodes: nodes.map(NodeSummary.init), toleratedFailures: health.toleratedFailures))
+                nodes: nodes.map { NodeSummary($0, health) },
+                toleratedFailures: health.toleratedFailures,
+                brokenLinks: health.view.brokenLinks.map {
+                    ["from": $0.from.rawValue, "to": $0.to.rawValue]
+                }))
     }
 
     /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join
@@ -78,15 +82,16 @@ enum ClusterEndpoint {
 private struct NodeList: Encodable {
     let nodes: [NodeSummary]
     let toleratedFailures: Int
+    let brokenLinks: [[String: UInt64]]
 }
 
 private struct NodeSummary: Encodable {
     let id: UInt64
     let name, address, state, version, clientAddress: String
-    let isAnswering, isDrained, isReachable: Bool
+    let isAnswering, isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
     let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
 
-    init(_ node: AdminNode) {
+    init(_ node: AdminNode, _ health: WorkerHealth) {
         id = node.node.rawValue
         name = node.name
         address = node.address
@@ -96,6 +101,9 @@ private struct NodeSummary: Encodable {
         isAnswering = node.isAnswering
         isDrained = node.isDrained
         isReachable = node.isReachable
+        isExcluded = health.view.excluded.contains(node.node)
+        isCatchingUp = health.view.lagging.contains(node.node)
+        isDiskFull = node.itself.isDiskFull
         starts = Int(clamping: node.epoch.rawValue)
         rangesLed = Int(node.rangesLed)
         rangesVoted = Int(node.rangesVoted)

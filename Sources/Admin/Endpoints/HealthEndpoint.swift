@@ -55,6 +55,7 @@ enum HealthEndpoint {
             isShort = isShort || health.isShortOfMemory
             leaderless.formUnion(health.leaderless)
             obstacles.formUnion(health.obstacles)
+            reasons += clusterReasons(health).filter { new in !reasons.contains { $0 == new } }
             if health.isLate { reasons.append(("overloaded", "\(loop) is lagging")) }
         }
         if isDraining { reasons.append(("draining", "the node is stopping")) }
@@ -68,6 +69,20 @@ enum HealthEndpoint {
         }
         if !adminGateway.isListening {
             reasons.append(("starting", "the client listeners are not open yet"))
+        }
+        return reasons
+    }
+
+    private static func clusterReasons(_ health: WorkerHealth) -> [(code: String, detail: String)] {
+        var reasons: [(code: String, detail: String)] = []
+        if health.view.service != .serving {
+            reasons.append(("partitioned", "the node is not part of a fully connected majority"))
+        }
+        if health.view.isCatchingUp {
+            reasons.append(("catchingUp", "the node's replicas are behind their leaders"))
+        }
+        if health.isDiskFull {
+            reasons.append(("diskFull", "the node refuses messages that it would have to store"))
         }
         return reasons
     }

@@ -30,6 +30,11 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case raft = 14
     /// Cluster loop to cluster loop: a node heartbeat.
     case nodeAlive = 15
+    /// Cluster loop to every worker of its node: see `ClusterView`.
+    case clusterView = 75
+    /// Cluster loop to cluster loop: see `ConsensusMachine+Detours`. It needs
+    /// `ClusterVersion.isolation`.
+    case relayed = 76
 
     /// Dist replica to every worker of its own node: a route was added or removed.
     case routePatch = 16

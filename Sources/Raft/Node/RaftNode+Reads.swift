@@ -3,7 +3,7 @@ extension RaftNode {
     /// The result is a `ReadState` with the same `context`. It may never arrive, for example if the
     /// leader changes, so the caller must retry.
     package mutating func read(_ context: UInt64) {
-        wake()
+        wake(involvingLearners: false)
         var message = RaftMessage(.readIndex, to: .none, from: id)
         message.hint = context
         _ = step(message)
@@ -33,7 +33,8 @@ extension RaftNode {
         }
         reads.append(readOf(message))
         if let own = table.position(of: id) { table.members[own].confirmedRead = reads.newest }
-        broadcastHeartbeat()
+        // Only voters confirm a read, so the learners of a quiescent group can sleep on.
+        broadcastHeartbeat(toLearners: !options.isQuiescenceAllowed)
     }
 
     /// Starts the deferred reads, once the first entry of the term is committed.

@@ -101,8 +101,9 @@ extension RaftNode {
 
     /// Sends a heartbeat to every follower. Its commit index is capped at what that follower is
     /// known to have.
-    mutating func broadcastHeartbeat(quiescingAt last: EntryID? = nil) {
+    mutating func broadcastHeartbeat(quiescingAt last: EntryID? = nil, toLearners: Bool = true) {
         for position in table.members.indices where table.members[position].id != id {
+            if !toLearners, table.members[position].isLearner { continue }
             let commit = min(table.members[position].match, log.committed)
             var message = RaftMessage(
                 .heartbeat, to: table.members[position].id, index: last?.index ?? 0,

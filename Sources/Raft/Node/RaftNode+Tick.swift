@@ -103,14 +103,15 @@ extension RaftNode {
     /// Resumes ticking. The shell calls this when it considers the leader's node dead. Every other
     /// relevant event wakes a replica automatically. `silence` is the number of ticks since that
     /// node was last heard from. They count towards the election timeout as if the replica had kept
-    /// ticking.
-    package mutating func wake(afterSilence silence: Int = 0) {
+    /// ticking. Without `involvingLearners`, a leader may quiesce again before they have responded.
+    package mutating func wake(afterSilence silence: Int = 0, involvingLearners: Bool = true) {
         if !isQuiescent { return }
         isQuiescent = false
         electionElapsedTicks = silence
-        // Make a leader send a heartbeat on the next tick.
-        heartbeatElapsedTicks = options.heartbeatTicks
+        // Make a leader send a heartbeat on the next tick. A read sends its own.
+        heartbeatElapsedTicks = involvingLearners ? options.heartbeatTicks : 0
         for position in table.members.indices where table.members[position].id != id {
+            if !involvingLearners, table.members[position].isLearner { continue }
             table.members[position].isRecentlyActive = false
         }
     }

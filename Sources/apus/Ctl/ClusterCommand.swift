@@ -35,6 +35,13 @@ struct ClusterCommand: ParsableCommand {
             let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
+            // A node of an earlier release does not list broken links.
+            for link in (try? response.items("brokenLinks")) ?? [] {
+                let ends = [link.cell("from"), link.cell("to")].map { id in
+                    rows.first { $0[0] == id }.map { "\(id) (\($0[2]))" } ?? id
+                }
+                summary += "\nBroken link: from \(ends[0]) to \(ends[1])."
+            }
             return CtlReport(
                 json: response, text: CtlReport.table([head] + rows) + "\n\n" + summary)
         }
@@ -42,6 +49,9 @@ struct ClusterCommand: ParsableCommand {
         private static func state(of node: JSONValue) -> String {
             let isSilent = node["isReachable"]?.flag == false && node["state"] != "down"
             var words = [isSilent ? "unreachable" : node.cell("state")]
+            if node["isExcluded"]?.flag == true { words = ["excluded"] }
+            if node["isCatchingUp"]?.flag == true { words.append("catching-up") }
+            if node["isDiskFull"]?.flag == true { words.append("disk-full") }
             if node["isDrained"]?.flag == true { words.append("drained") }
             if node["isAnswering"]?.flag == true { words.append("self") }
             return words.joined(separator: ",")

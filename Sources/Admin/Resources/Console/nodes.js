@@ -48,18 +48,25 @@ export function unreachableNotice(ids) {
 
 /** @param {ClusterNode} node */
 export function nodeState(node) {
+  if (node.isExcluded) return badge("bad", "excluded");
   if (node.state === "down") return badge("bad", "down");
   if (!node.isReachable) return badge("bad", "unreachable");
+  if (node.isDiskFull) return badge("bad", "disk full");
+  if (node.isCatchingUp) return badge("warn", "catching up");
   if (node.state === "leaving") return badge("warn", "leaving");
   return node.isDrained ? badge("warn", "drained") : badge("good", "up");
 }
 
 /** @param {NodeList} list */
-export function clusterHealth({ nodes, toleratedFailures }) {
+export function clusterHealth({ nodes, toleratedFailures, brokenLinks }) {
   const missing = nodes.filter((node) => !node.isReachable).length;
   let margin = `The cluster tolerates the failure of ${plural(toleratedFailures, "node")}.`;
   if (toleratedFailures === 0) margin = "A further failure would make data unavailable.";
   if (2 * missing >= nodes.length) margin = "This node has no majority.";
+  if (brokenLinks.length > 0) {
+    const links = brokenLinks.map(({ from, to }) => `from ${nodeName(from)} to ${nodeName(to)}`);
+    return notice("bad", `Broken links: ${links.join(", ")}. ${margin}`);
+  }
   if (missing > 0) {
     return notice("bad", `${missing} of ${nodes.length} nodes cannot be reached. ${margin}`);
   }

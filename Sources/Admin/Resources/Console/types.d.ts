@@ -57,8 +57,11 @@ interface ClusterMetrics {
 interface ClusterNode {
   id: number; name: string; address: string; version: string; state: "up" | "down" | "leaving";
   isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
+  isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean;
 }
-interface NodeList { nodes: ClusterNode[]; toleratedFailures: number }
+interface NodeList {
+  nodes: ClusterNode[]; toleratedFailures: number; brokenLinks: { from: number; to: number }[];
+}
 interface KeyRange {
   id: string; store: string; leader?: number; voters: number[]; livingVoters: number;
   hasMajority: boolean; bytes?: number; load?: number;

@@ -17,6 +17,8 @@ extension AdminHandler {
         health.isShortOfMemory = worker.nodeLoad.pressure != .none
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
         health.obstacles = worker.obstacles
+        health.isDiskFull = worker.nodeLoad.isDiskFull
+        health.view = worker.host.clusterView
         return health
     }
 

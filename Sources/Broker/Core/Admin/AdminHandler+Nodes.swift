@@ -18,6 +18,7 @@ extension AdminHandler {
         let ranges = worker.client.map.all
         var itself = worker.options.peerDirectory[worker.address.node] ?? .init()
         itself.clients = UInt32(clamping: worker.nodeLoad.clients)
+        itself.isDiskFull = worker.nodeLoad.isOwnDiskFull
         return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
             AdminNode(
                 node: node, name: node == worker.address.node ? worker.options.name : known.name,

@@ -10,6 +10,7 @@ extension AdminHandler {
         if node == worker.address.node { return true }
         return worker.host.nodeRegistry[node]?.isOver == false
             && worker.cluster.epoch(of: node) != nil
+            && !worker.host.clusterView.unreachable.contains(node)
             && worker.options.peerDirectory[node]?.isAlive != false
     }
 
@@ -17,15 +18,29 @@ extension AdminHandler {
         Set(worker.host.nodeRegistry.alive.filter { isReachable($0) } + [worker.address.node])
     }
 
+    /// The nodes on which the ranges could rely if another node failed. There are none while a disk
+    /// is full, because any failure then stops stored messages: see `PeerDirectory.haveFullDisks`.
+    private var dependableNodes: Set<NodeID> {
+        let (reachable, view) = (reachableNodes, worker.host.clusterView)
+        let hasFullDisk =
+            worker.nodeLoad.isDiskFull
+            || reachable.contains { worker.options.peerDirectory[$0]?.isDiskFull == true }
+        return hasFullDisk ? [] : reachable.filter { !view.isImpaired($0) }
+    }
+
     var rangeList: [AdminRange] {
-        let reachable = reachableNodes
+        // An excluded node still votes.
+        let view = worker.host.clusterView
+        let reachable = reachableNodes.union(Set(view.excluded).subtracting(view.unreachable))
+        let dependable = dependableNodes
         let reports = worker.host.clusterLoad.ranges
         return worker.client.map.all.map { known in
             var range = AdminRange(
                 id: known.id, bounds: known.bounds, boundaryVersion: known.boundaryVersion,
                 leader: nil,
                 voters: known.voters.sorted(), learners: known.learners.sorted(),
-                liveVoters: known.voters.count(where: reachable.contains))
+                liveVoters: known.voters.count(where: reachable.contains),
+                dependableVoters: known.voters.count(where: dependable.contains))
             // The range map keeps naming the last leader until a new one is elected.
             if let leader = known.leader?.node, reachable.contains(leader), range.hasMajority,
                 !worker.host.isWithoutLeader(known.id)
@@ -50,10 +65,10 @@ extension AdminHandler {
         guard StoreKind.allCases.allSatisfy({ worker.client.map.tiling($0, .all) != nil }) else {
             return 0
         }
-        let reachable = reachableNodes
+        let dependable = dependableNodes
         return worker.client.map.all.map {
             AdminRange.toleratedFailures(
-                alive: $0.voters.count(where: reachable.contains), of: $0.voters.count)
+                alive: $0.voters.count(where: dependable.contains), of: $0.voters.count)
         }.min() ?? 0
     }
 }

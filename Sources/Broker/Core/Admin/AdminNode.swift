@@ -50,6 +50,7 @@ extension AdminNode {
         writer.append(text: itself.clientAddress)
         writer.append(bigEndian: itself.clients)
         writer.append(flag: itself.isAlive)
+        writer.append(flag: itself.isDiskFull)
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -71,5 +72,6 @@ extension AdminNode {
             version: try reader.text(bytes), clientAddress: try reader.text(bytes))
         itself.clients = try reader.readUInt32(bytes)
         itself.isAlive = try reader.flag(bytes)
+        itself.isDiskFull = try reader.flag(bytes)
     }
 }

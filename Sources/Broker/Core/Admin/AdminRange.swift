@@ -19,6 +19,8 @@ package struct AdminRange: Equatable, Sendable {
     package var learners: [NodeID]
     /// How many of the voters are reachable.
     package var liveVoters: Int
+    /// How many of those are also serving, up to date and able to store more.
+    package var dependableVoters: Int
     /// The leader's home loop. Nil if it is not known.
     package var homeLoop: WorkerIndex?
     /// Nil until a leader has reported.
@@ -30,7 +32,7 @@ package struct AdminRange: Equatable, Sendable {
     package var hasMajority: Bool { 2 * liveVoters > voters.count }
 
     package var toleratedFailures: Int {
-        Self.toleratedFailures(alive: liveVoters, of: voters.count)
+        Self.toleratedFailures(alive: dependableVoters, of: voters.count)
     }
 
     /// How many more voters can fail without losing the quorum. Also 0 if the quorum is already
@@ -50,6 +52,7 @@ extension AdminRange {
         writer.append(list: voters) { $0.append(bigEndian: $1.rawValue) }
         writer.append(list: learners) { $0.append(bigEndian: $1.rawValue) }
         writer.append(UInt8(clamping: liveVoters))
+        writer.append(UInt8(clamping: dependableVoters))
         writer.append(optional: homeLoop) { $0.append(bigEndian: $1.rawValue) }
         writer.append(optional: usage) { writer, usage in
             for amount in [usage.bytes, usage.keys, usage.load] { writer.append(amount: amount) }
@@ -66,6 +69,7 @@ extension AdminRange {
         voters = try Self.nodes(bytes, &reader)
         learners = try Self.nodes(bytes, &reader)
         liveVoters = Int(try reader.readUInt8(bytes))
+        dependableVoters = Int(try reader.readUInt8(bytes))
         homeLoop = try reader.flag(bytes) ? WorkerIndex(try reader.readUInt16(bytes)) : nil
         usage = try reader.optional(bytes) { reader throws(ByteShortage) in
             Usage(

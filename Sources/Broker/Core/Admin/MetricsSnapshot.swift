@@ -131,7 +131,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
 }
 
 /// A worker's report of its own health. That the worker responds at all is the most important
-/// signal.
+/// signal. It never leaves the node.
 package struct WorkerHealth: Equatable, Sendable {
     package var worker: WorkerIndex
     package var isDraining = false
@@ -148,6 +148,9 @@ package struct WorkerHealth: Equatable, Sendable {
     /// Anything else that the worker needs before it can provide all guarantees, as human-readable
     /// text.
     package var obstacles: [String] = []
+    /// Whether the node refuses the messages that it would have to store.
+    package var isDiskFull = false
+    package var view = ClusterView()
 
     package init(worker: WorkerIndex) { self.worker = worker }
 
@@ -160,6 +163,8 @@ package struct WorkerHealth: Equatable, Sendable {
         writer.append(flag: isShortOfMemory)
         writer.append(list: leaderless) { $0.append(text: $1) }
         writer.append(list: obstacles) { $0.append(text: $1) }
+        writer.append(flag: isDiskFull)
+        view.encode(into: &writer)
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -175,6 +180,8 @@ package struct WorkerHealth: Equatable, Sendable {
         obstacles = try reader.list(bytes) { reader throws(ByteShortage) in
             try reader.text(bytes)
         }
+        isDiskFull = try reader.flag(bytes)
+        view = try ClusterView(bytes, reader: &reader)
     }
 }
 

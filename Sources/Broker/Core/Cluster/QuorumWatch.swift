@@ -1,7 +1,7 @@
 import Base
 
-/// Decides when to tell the operator that this node has lost its quorum, and has regained it. The
-/// broker bases no decision on it.
+/// Decides when to tell the operator that this node has lost its quorum, and has regained it. 
+/// `OutageWatch` decides what happens to the clients.
 ///
 /// A quorum of `system` confirms every lease on that range, so a lease proves that one exists.
 /// Other ranges may have other voters; the caller judges them by the node registry. Owned by the

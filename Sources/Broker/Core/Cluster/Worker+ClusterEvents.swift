@@ -24,6 +24,8 @@ extension Worker {
     /// Call about once a second. `hasLink` tells whether the link to a node is open.
     func reviewCluster(hasLink: (NodeID) -> Bool) {
         registerOwnVersions()
+        let changes = cluster.brokenLinks.review(host.clusterView, host.nodeRegistry)
+        for change in changes { report(.cluster(change)) }
         guard reportsClusterEvents else { return }
         reviewMembership()
         // Losing the quorum is no error when all nodes are stopped together.

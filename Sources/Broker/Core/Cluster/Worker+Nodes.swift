@@ -36,7 +36,6 @@ extension Worker {
     /// link to a new epoch may open later, and a link may still be open to a process that does not
     /// know it has been fenced.
     func applyNodeEpochs() {
-        if host.isOver { port.nodeWasFenced() }
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
         guard host.isKnown else { return }

@@ -182,6 +182,13 @@ extension Worker {
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
         let name = sessionName(session)
+        if host.hasUnreachablePeers,
+            let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
+            host.clusterView.lacksQuorum(range)
+        {
+            let cause = EventCause("the range of this client id has no majority")
+            return rejectAtAdmission(.serverUnavailable, cause, session)
+        }
         let settings = tenants[session.pointee.tenant].pointee.settings
         let query = InboxQuery.claim(
             ClaimQuery(

@@ -1,10 +1,22 @@
 import Base
+import KV
+import Policy
 
-/// Chooses the connections that a stopping or drained node closes next, and where to redirect them.
+/// Chooses the connections that a stopping, drained or partitioned node closes next, and where to
+/// redirect them.
 ///
 /// Owned by one worker. It scans the session table once, at the rate that all workers of the node
 /// share (`NodeLimits.drainRate`).
 struct DrainController {
+    static var partitioned: EventCause {
+        EventCause("the node is cut off from the cluster's majority")
+    }
+    /// The connections that a partitioned node closes per turn. It ignores the drain rate, because
+    /// its clients get no service until they have moved.
+    private static let closesPerTurn = 1_024
+
+    /// Whether a partition keeps the node from serving.
+    private(set) var service = ClusterView.Service.serving
     /// The process is shutting down. This never becomes false again.
     private(set) var isStopping = false
     /// An operator has drained the node: it redirects its clients and keeps running.
@@ -13,6 +25,7 @@ struct DrainController {
     private(set) var nextDeadline = Instant.distantFuture
     /// The next cell of the session table to visit.
     private var cursor = 0
+    private var closedInTurn = 0
     /// The client addresses of the other nodes. They are cached, because their source takes a lock.
     private var servers: [String] = []
     private var serversExpireAt = Instant.zero
@@ -35,6 +48,14 @@ struct DrainController {
         nextDeadline = now
     }
 
+    mutating func setService(_ wanted: ClusterView.Service, now: Instant) {
+        if wanted == .closing, service != .closing {
+            cursor = 0
+            nextDeadline = now
+        }
+        service = wanted
+    }
+
     /// Returns the Server Reference for a client, or nil if no other node advertises an address.
     /// `turn` spreads clients over the nodes. `findServers` is called when the cache has expired.
     mutating func serverReference(
@@ -54,15 +75,14 @@ struct DrainController {
         now: Instant
     ) -> Int32? {
         nextDeadline = .distantFuture
-        guard isActive else { return nil }
+        guard isActive || service == .closing else { return nil }
         while cursor < sessions.cellCount {
             guard let session = sessions.session(at: cursor), mustClose(session.pointee.phase)
             else {
                 cursor += 1
                 continue
             }
-            guard overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
-            else {
+            guard mayCloseAnother(overload, now: now) else {
                 nextDeadline = now + .milliseconds(10)
                 return nil
             }
@@ -70,6 +90,16 @@ struct DrainController {
             return Int32(cursor - 1)
         }
         return nil
+    }
+
+    private mutating func mayCloseAnother(_ overload: borrowing OverloadController, now: Instant)
+        -> Bool
+    {
+        guard service == .closing else {
+            return overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
+        }
+        closedInTurn = (closedInTurn + 1) % Self.closesPerTurn
+        return closedInTurn > 0
     }
 
     /// A node that keeps running waits for the CONNECT of a new connection, to redirect it.

@@ -5,7 +5,7 @@ import Policy
 /// and redirects clients that support redirection to another node.
 ///
 /// A node that an operator has drained (`NodeRegistry.Node.isDrained`) does the same but keeps
-/// running.
+/// running. So does a node outside the serving majority, without the rate limit.
 extension Worker {
     /// Starts closing every connection in an orderly way, at the node's drain rate. Called on
     /// SIGTERM.
@@ -18,16 +18,23 @@ extension Worker {
     /// Whether the process is shutting down.
     package var isDraining: Bool { draining.isStopping }
 
-    /// Called when the node registry changes: an operator may have drained this node or returned it
-    /// to service.
+    /// Called when the node registry or the cluster view changes: this node may have been drained,
+    /// partitioned or fenced, or may have returned to service.
     func updateDrainState() {
         let isWanted = host.isClustered && host.nodeRegistry[address.node]?.isDrained == true
         draining.setOutOfService(isWanted, now: now)
+        let view = host.clusterView
+        // A restart would not be admitted yet. Until then the majority may need this node's votes,
+        // and its clients need a reason code.
+        let delaysRestart = host.isOver && view.outside.contains(address.node) && !isDraining
+        if host.isOver, !delaysRestart { port.nodeWasFenced() }
+        draining.setService(delaysRestart ? .closing : view.service, now: now)
     }
 
     private func otherServers() -> [String] {
         let drained = host.nodeRegistry.nodes.filter(\.value.isDrained).keys
-        return options.peerDirectory.servers(besides: address.node, drained: Set(drained))
+        return options.peerDirectory.servers(
+            besides: address.node, drained: Set(drained).union(host.clusterView.outside))
     }
 
     /// Returns the Server Reference for redirecting a client. Returns nil if the client does not
@@ -63,22 +70,27 @@ extension Worker {
     /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
     /// [MQTT5 4.11].
     private func disconnectForDrain(_ session: SessionHandle) {
-        session.pointee.cold?.will.recordDrain()
+        // A partition is a failure, so it does not postpone the will.
+        if draining.isActive { session.pointee.cold?.will.recordDrain() }
+        let cause = draining.isActive ? nil : DrainController.partitioned
         guard session.pointee.phase == .live,
             let reference = serverReference(for: session, turn: Int(session.index))
         else {
-            return disconnect(session, .serverShuttingDown, .disconnect(.byServer))
+            return disconnect(
+                session, .serverShuttingDown, .disconnect(.byServer), reason: cause?.text,
+                because: cause)
         }
         let isForGood = host.nodeRegistry[address.node]?.isLeaving == true
         disconnect(
             session, isForGood ? .serverMoved : .useAnotherServer,
             .disconnect(
                 .serverRedirected(isPermanent: isForGood, serverReference: reference)),
-            serverReference: Array(reference.utf8))
+            reason: cause?.text, serverReference: Array(reference.utf8), because: cause)
     }
 
     /// Describes, for the log, what a draining worker is still waiting for.
     package var pendingDrainWork: String {
+        if host.clusterView.isNeeded { return "the replicas on other nodes to catch up" }
         let ranges = client.rangesWithPendingCommands.prefix(4).map {
             "\($0.store) range \($0.number)"
         }
@@ -92,8 +104,19 @@ extension Worker {
 
     /// Whether draining is complete: every connection has closed, no operation is pending, and the
     /// messages that members of shared groups left unacknowledged are back in the groups' inboxes.
+    /// The other nodes must also be able to do without this one.
     package var isDrained: Bool {
-        isDraining && sessions.count == 0 && operations.count == 0 && groupReturns.isEmpty
-            && fanOuts.stored.isEmpty
+        guard isDraining, sessions.count == 0, !host.clusterView.isNeeded else { return false }
+        return operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty
+            || isPendingWorkFutile
+    }
+
+    /// Whether the pending operations cannot commit, as on the last node of a cluster that is
+    /// stopped. The fence of this epoch completes them, as it does after a crash.
+    private var isPendingWorkFutile: Bool {
+        if draining.service != .serving { return true }
+        guard host.hasUnreachablePeers else { return false }
+        let ranges = client.rangesWithPendingCommands.compactMap { client.map.descriptor($0) }
+        return !ranges.isEmpty && ranges.allSatisfy(host.clusterView.lacksQuorum)
     }
 }

@@ -69,6 +69,8 @@ extension Worker {
     func admitConnect(_ session: SessionHandle) -> Bool {
         if isDraining {
             rejectAtAdmission(.serverUnavailable, EventCause("the node is stopping"), session)
+        } else if draining.service != .serving {
+            rejectAtAdmission(.serverUnavailable, DrainController.partitioned, session)
         } else if draining.isOutOfService {
             turnAway(session)
         } else if session.pointee.flags.contains(.tooFast) {

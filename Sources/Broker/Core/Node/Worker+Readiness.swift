@@ -3,32 +3,49 @@ import KV
 
 /// Whether this worker can serve clients, and what it is still waiting for.
 extension Worker {
-    /// Whether every range homed on this worker has a leader and this node knows all routes.
+    /// Whether every range homed on this worker has a leader, and this node knows all routes, has
+    /// caught up and is in the serving majority.
     package var isReady: Bool {
-        host.isReady && now < routeLease.expiresAt
+        host.isReady && now < routeLease.expiresAt && draining.service == .serving
+            && !host.isCatchingUp
             && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
     }
 
     /// The first thing that `isReady` is waiting for, as text for the log.
     package var obstacle: String? {
-        leaderless.first.map { "a leader of \($0)" } ?? obstacles.first
+        if host.clusterView.excluded.contains(address.node) { return "links to all serving nodes" }
+        return leaderless.first.map { "a leader of \($0)" } ?? obstacles.first
+            ?? (host.isCatchingUp ? "this node's replicas to catch up" : nil)
     }
 
-    /// What `isReady` is waiting for, other than range leaders, as human-readable text.
+    /// What the node is waiting for, other than range leaders, as human-readable text.
     package var obstacles: [String] {
         var obstacles: [String] = []
         if isRecovering { obstacles.append("range recovery to finish") }
         if !host.isKnown { obstacles.append("the cluster to register this node") }
         if now >= routeLease.expiresAt { obstacles.append("a lease on the routes") }
+        if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         return obstacles
     }
 
+    /// Whether a range still counts on the dead node whose place this node has taken.
+    private var awaitsVotes: Bool {
+        host.nodeRegistry.successors.contains { dead, successor in
+            successor == address.node
+                && client.map.all.contains {
+                    $0.voters.contains(dead) && !$0.voters.contains(successor)
+                }
+        }
+    }
+
     /// The names of ranges without a leader, and of stores in which some keys have no known range.
-    var leaderless: [String] {
-        StoreKind.allCases.flatMap { store -> [String] in
+    package var leaderless: [String] {
+        let view = host.clusterView
+        return StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {
-                $0.leader == nil || host.isWithoutLeader($0.id)
-                    || remoteRanges.isSilent($0, at: now)
+                guard let leader = $0.leader?.node else { return true }
+                return host.isWithoutLeader($0.id) || remoteRanges.isSilent($0, at: now)
+                    || view.lacksQuorum($0) || view.excluded.contains(leader)
             }.map { "\(store) range \($0.id.number)" }
             let hasHole = client.map.tiling(store, .all) == nil
             return unled + (hasHole ? ["part of the \(store) store"] : [])

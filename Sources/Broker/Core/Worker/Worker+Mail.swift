@@ -43,6 +43,9 @@ extension Worker {
         case .cacheLeaseGrant: receiveCacheLeaseGrant(body, from: sender)
         case .cacheInvalidation: receiveCacheInvalidation(body, from: sender)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
+        case .clusterView:
+            host.receive(kind, body, from: sender, now: now)
+            updateDrainState()
         case .nodeMoved: receiveMove(body)
         case .ticketSecrets: port.ticketSecretsReceived(body)
         case .homeMove: receiveHomeMove(body, from: sender)
@@ -73,7 +76,7 @@ extension Worker {
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .entriesCovered, .replicaOpened, .raft, .nodeAlive,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
-            .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress:
+            .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break
         }
     }

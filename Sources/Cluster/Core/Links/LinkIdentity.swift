@@ -43,6 +43,10 @@ package struct LinkOptions: Sendable {
     /// which may be spread over all loops of this node.
     package var confirmBytes = 128 * 1024
     package var confirmTime = Duration.milliseconds(10)
+    /// Fewer bytes than this hold up no sender, so their acknowledgement waits for up to
+    /// `lazyConfirmTime`. Each acknowledgement wakes a loop on both nodes.
+    package var lazyConfirmBytes = 16 * 1024
+    var lazyConfirmTime: Duration { confirmTime * 100 }
     /// The limit on mail queued for another loop of this node. Beyond it, connections with blocks
     /// for that loop stop reading (backpressure).
     package var mailBacklogMax = 8 * 1024 * 1024
@@ -51,13 +55,13 @@ package struct LinkOptions: Sendable {
     /// The timeout for the link handshake that follows.
     package var handshakeTime = Duration.seconds(5)
     /// The heartbeat interval: each side sends something at least this often.
-    package var heartbeatInterval = Duration.seconds(1)
+    package var heartbeatInterval = Duration.seconds(2)
     /// A link that receives nothing for this long is closed and reopened.
     package var silenceMax = Duration.seconds(5)
     /// The reconnect backoff. It doubles with every failure from `retryMin` up to `retryMax`, and
     /// is jittered to between half and all of that value.
     package var retryMin = Duration.milliseconds(20)
-    package var retryMax = Duration.seconds(2)
+    package var retryMax = Duration.seconds(1)
     /// The maximum backoff while the peer rejects this node as unknown.
     package var unknownRetryMax = Duration.milliseconds(200)
     /// If a node sends blocks before `setPeer` has been called for it on this loop, that call must

@@ -210,7 +210,10 @@ extension LinkMachine {
         if peer.pointee.arrivals.owe(senderStream) {
             owed.append((peer.pointee.node, peer.pointee.arrivals.streams[senderStream].sender))
         }
-        if confirmDeadline == .distantFuture { confirmDeadline = now + options.confirmTime }
+        if confirmDeadline == .distantFuture { confirmDeadline = now + options.lazyConfirmTime }
+        if owedBytes >= options.lazyConfirmBytes, owedBytes - count <= options.lazyConfirmBytes {
+            confirmDeadline = min(confirmDeadline, now + options.confirmTime)
+        }
         if owedBytes >= options.confirmBytes { confirmDeadline = now }
     }
 

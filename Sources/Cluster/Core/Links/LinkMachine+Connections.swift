@@ -39,7 +39,9 @@ extension LinkMachine {
             }
             let silenceEnd = connection.pointee.lastReceivedAt + options.silenceMax
             if now >= silenceEnd { return hangUp(slot, .silent) }
-            if now >= connection.pointee.lastSentAt + options.heartbeatInterval { beat(slot) }
+            // Send a heartbeat that is nearly due as well, so that the links share their wake-ups.
+            let idleTime = now - connection.pointee.lastSentAt
+            if 4 * idleTime.nanoseconds >= 3 * options.heartbeatInterval.nanoseconds { beat(slot) }
             due(min(silenceEnd, connection.pointee.lastSentAt + options.heartbeatInterval))
         }
     }

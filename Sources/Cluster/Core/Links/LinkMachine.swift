@@ -106,6 +106,15 @@ package final class LinkMachine<Port: LinkPort> {
         return peers[pointer: index].pointee.isReachable == true
     }
 
+    /// The outgoing connection to a node, while it is being opened.
+    func pendingConnection(to node: NodeID) -> LinkKey? {
+        guard let index = find(node), peers[pointer: index].pointee.connection >= 0 else {
+            return nil
+        }
+        let connection = connections[pointer: peers[pointer: index].pointee.connection].pointee
+        return connection.phase == .open ? nil : connection.key
+    }
+
     /// Records that the cluster has admitted a new epoch of the node. Blocks sent from now on are
     /// for that epoch. Blocks that an earlier epoch has not acknowledged are dropped.
     package func meet(_ node: NodeID, _ incarnation: LivenessEpoch) {

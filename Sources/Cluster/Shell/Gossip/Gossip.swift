@@ -342,7 +342,8 @@ package final class Gossip {
     // MARK: Actions
 
     private func scheduleTick() {
-        _ = loop.schedule(at: loop.now + options.membership.tick, token: Self.timerToken)
+        _ = loop.schedule(
+            at: loop.now.nextMultiple(of: options.membership.tick), token: Self.timerToken)
     }
 
     private func carryOut() {

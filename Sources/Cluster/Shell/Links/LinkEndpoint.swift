@@ -142,6 +142,13 @@ package final class LinkEndpoint {
     /// Returns whether this loop's link to a node is open.
     package func isReachable(_ node: NodeID) -> Bool { machine.isReachable(node) }
 
+    /// Returns whether a node's machine has accepted this loop's connection, but the node has not
+    /// responded yet. If that lasts, its process is stalled and the network is not at fault.
+    package func awaitsHandshake(of node: NodeID) -> Bool {
+        guard let key = machine.pendingConnection(to: node) else { return false }
+        return shell.loop.isEstablished(ConnectionID(rawValue: key.rawValue))
+    }
+
     /// The cluster versions of which a peer must work with one.
     package var versions: VersionRange { machine.options.versions }
 

@@ -55,6 +55,8 @@ extension ConsensusMachine {
     /// is considered hung.
     private var diskStallTicksMax: Int { 2 * options.electionTicks }
 
+    var isDiskHung: Bool { diskStallTicks >= diskStallTicksMax }
+
     /// Records that a new leader on this node timed out waiting for a live node to respond. This
     /// node then sheds leadership for `absenceMax`, because other nodes may be able to reach that
     /// node. If none can, each of them gets a turn before this one leads again.
@@ -70,20 +72,20 @@ extension ConsensusMachine {
         return (ticks..<end).contains(peers.ticks - peerUnreachableSince)
     }
 
-    /// Whether other nodes should lead instead: this node is shutting down, cannot reach a peer, or
-    /// has a hung disk. A leader applies an entry only once it is on its own disk, even if the
-    /// followers stored it long ago.
+    /// Whether other nodes should lead instead: this node is shutting down, is excluded, cannot
+    /// reach a peer, or has a hung disk. A leader applies an entry only once it is on its own disk,
+    /// even if the followers stored it long ago.
     var shouldShedLeadership: Bool {
-        isShuttingDown || diskStallTicks >= diskStallTicksMax || hasUnreachablePeer(for: 0)
+        isShuttingDown || connectivity.isExcluded || isDiskHung || hasUnreachablePeer(for: 0)
     }
 
-    /// Whether to transfer leadership now. Except on shutdown this waits two heartbeats, so that
-    /// nodes that became ineligible at the same time learn of each other and do not transfer to one
-    /// another.
+    /// Whether to transfer leadership now. A hung disk or an unreachable peer waits two heartbeats,
+    /// so that nodes that became ineligible at the same time learn of each other and do not
+    /// transfer to one another.
     var mustTransferLeadership: Bool {
         let pause = 2 * options.heartbeatTicks
         return isShuttingDown || diskStallTicks >= diskStallTicksMax + pause
-            || hasUnreachablePeer(for: pause)
+            || hasUnreachablePeer(for: pause) || connectivity.isExcluded
     }
 
     /// Starts a graceful shutdown by transferring all leadership to other nodes. Otherwise the
@@ -102,6 +104,7 @@ extension ConsensusMachine {
         for group in groups.values where group.node.role == .leader {
             let reached = group.node.table.members.filter {
                 $0.id != group.node.id && !$0.isLearner && isReached($0, group)
+                    && maySucceed($0, in: group)
             }
             guard !reached.isEmpty else { continue }
             // Prefer a follower that is up to date: no proposals are accepted until the target has
@@ -115,6 +118,15 @@ extension ConsensusMachine {
             group.node.transferLeader(to: transferees[Int(turn % UInt64(transferees.count))].id)
             markDirty(group)
         }
+    }
+
+    /// Whether a transfer to a replica would finish soon, and would not have to be repeated.
+    private func maySucceed(_ replica: ReplicaProgress, in group: RangeGroup) -> Bool {
+        guard let view = connectivity.view, let node = group.members.node(of: replica.id) else {
+            return true
+        }
+        return !view.excluded.contains(node)
+            && (!view.lagging.contains(node) || replica.match >= group.node.committedIndex)
     }
 
     // MARK: Removed replicas

@@ -40,6 +40,9 @@ extension ConsensusMachine {
             // active forever.
             if message.kind == .append || message.kind == .heartbeat {
                 group.heardAt = peers.ticks
+                if message.kind == .append, message.term >= group.node.term {
+                    group.leaderCommit = message.commit
+                }
             }
             if message.kind == .vote || message.kind == .preVote {
                 announceOwnRemoval(of: group, to: sender)

@@ -8,7 +8,7 @@ extension ConsensusMachine {
     func open(_ opened: OpenedReplica, home: WorkerAddress) {
         let covered = opened.covered
         let range = covered.range
-        awaited.remove(range)
+        let isFromDisk = awaited.remove(range) != nil
         let replica = opened.members.replica(on: address.node)
         guard let own = replica, own.rawValue > removed[range] ?? 0,
             opened.members.isAlone || !mayHaveLostState(range)
@@ -37,6 +37,7 @@ extension ConsensusMachine {
             home: home, log: log, node: RaftNode(options(of: own, covered), reading: log),
             members: opened.members, covered: covered, history: opened.history)
         group.heardAt = peers.ticks
+        if isFromDisk { group.leaderCommit = .max }
         groups[range] = group
         logByteCount += log.byteCount
         peers.add(opened.members, besides: address.node)

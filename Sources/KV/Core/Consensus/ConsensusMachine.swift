@@ -183,6 +183,7 @@ package final class ConsensusMachine {
             let nodeRegistry = try NodeRegistry(body)
             peers.remove(nodeRegistry.all(.gone))
             recovery.note(nodeRegistry)
+            followMembers(of: nodeRegistry)
         } else if kind == .nodeSilent {
             recordPeerUnreachable()
         } else if kind != .nodeMoved, kind != .gossipAddress {
@@ -190,7 +191,7 @@ package final class ConsensusMachine {
         }
     }
 
-    private func receiveFromNode(
+    func receiveFromNode(
         _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ sender: WorkerAddress
     ) throws(ByteShortage) {
         if kind == .raft {
@@ -203,6 +204,8 @@ package final class ConsensusMachine {
             respond(try ReplicaName(body, reader: &reader), to: sender)
         } else if kind == .replicaGone {
             receiveReplicaGone(try ReplicaName(body, reader: &reader))
+        } else if kind == .relayed {
+            try receiveRelayed(body, &reader)
         } else if kind == .nodeAlive {
             try receiveAlive(body, &reader, from: sender.node)
         } else {
@@ -284,6 +287,7 @@ package final class ConsensusMachine {
             }
         }
         logBatcher.submit(tick: peers.ticks)
+        if !peers.nodes.isEmpty { applyDetours() }
     }
 
     func markDirty(_ group: RangeGroup) {

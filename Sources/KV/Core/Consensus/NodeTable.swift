@@ -10,7 +10,11 @@ struct NodeTable {
     private(set) var ticks = 0
     /// Sorted by ID.
     private(set) var nodes: [NodeID] = []
+    /// The tick at which each peer was added, or was last heard through a detour.
     private var heardAt: [NodeID: Int] = [:]
+    /// The tick of the last frame on each peer's own link.
+    private var heardDirectlyAt: [NodeID: Int] = [:]
+    let connectivity = Connectivity()
     /// The replica status that each peer last reported.
     private var standings: [NodeID: Standing] = [:]
     /// Peers whose last heartbeat said that they should not lead: see
@@ -34,17 +38,21 @@ struct NodeTable {
     }
 
     mutating func add(_ members: GroupMembers, besides own: NodeID) {
-        for (_, node) in members.nodes where node != own && heardAt[node] == nil {
-            heardAt[node] = ticks
-            nodes.append(node)
-            nodes.sort()
-        }
+        for (_, node) in members.nodes where node != own { add(node) }
+    }
+
+    mutating func add(_ node: NodeID) {
+        guard heardAt[node] == nil else { return }
+        heardAt[node] = ticks
+        nodes.append(node)
+        nodes.sort()
     }
 
     /// Forgets nodes that have left the cluster.
     mutating func remove(_ gone: [NodeID]) {
         for node in gone {
             heardAt[node] = nil
+            heardDirectlyAt[node] = nil
             standings[node] = nil
             ineligibleLeaders.remove(node)
             clocksBehind[node] = nil
@@ -52,7 +60,14 @@ struct NodeTable {
         nodes.removeAll { heardAt[$0] == nil }
     }
 
-    mutating func hear(_ node: NodeID) { if heardAt[node] != nil { heardAt[node] = ticks } }
+    mutating func hear(_ node: NodeID) { if heardAt[node] != nil { heardDirectlyAt[node] = ticks } }
+
+    mutating func hearIndirectly(_ node: NodeID) { heardAt[node]? = ticks }
+
+    /// The peers whose own links have been silent for fewer than `limit` ticks, sorted by ID.
+    func heardDirectly(within limit: Int) -> [NodeID] {
+        nodes.filter { node in heardDirectlyAt[node].map { ticks - $0 < limit } ?? false }
+    }
 
     /// Records a peer's status. Returns false if it is unchanged or is the first one received.
     mutating func note(_ standing: Standing, of node: NodeID) -> Bool {
@@ -93,25 +108,34 @@ struct NodeTable {
     }
 
     /// Ticks since a node was last heard.
-    func silence(of node: NodeID) -> Int { ticks - (heardAt[node] ?? ticks) }
+    func silence(of node: NodeID) -> Int {
+        ticks - max(heardAt[node] ?? ticks, heardDirectlyAt[node] ?? 0)
+    }
 }
 
 extension ConsensusMachine {
     func tickPeers(wallTime: WallTime) {
         peers.tick(wallTime: wallTime)
         guard peers.ticks % options.heartbeatTicks == 0 else { return }
+        reviewConnectivity()
         sendHeartbeat()
         reportSilence()
     }
 
+    /// The leader of `system` gets every heartbeat, because it fences a node for its silence.
     func sendHeartbeat() {
-        for node in peers.nodes {
+        guard !peers.nodes.isEmpty else { return }
+        let turn = peers.ticks / options.heartbeatTicks
+        let isForAll = shouldShedLeadership || turn % connectivity.heartbeatStride == 0
+        let leader = groups[.system].flatMap { $0.node(of: $0.node.leader) }
+        for node in peers.nodes where isForAll || node == leader {
             sendBuffer.send(.nodeAlive, to: WorkerAddress(node: node, worker: .consensus)) {
                 writer in
                 writer.append(bigEndian: options.epoch.rawValue)
                 writer.append(bigEndian: replicasRetired)
                 writer.append(shouldShedLeadership ? 1 : 0)
                 writer.append(bigEndian: peers.wallTime.milliseconds)
+                connectivity.links.appendReports(for: node, turn: turn, to: &writer)
             }
         }
     }
@@ -126,6 +150,9 @@ extension ConsensusMachine {
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
         peers.note(node, shouldShedLeadership: try reader.readUInt8(body) == 1)
         peers.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
+        while !reader.isAtEnd {
+            connectivity.links.record(try LinkReport(body, reader: &reader), from: node)
+        }
         guard peers.note(standing, of: node) else { return }
         for group in groups.values
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {
@@ -134,13 +161,14 @@ extension ConsensusMachine {
         }
     }
 
-    /// Reports silent nodes to the home worker of the `system` leader, which fences them: see
-    /// `RangeHost+Liveness`. Every node tracks heartbeats all the time, so a change of leader does
-    /// not restart a node's grace period.
+    /// Reports silent and excluded nodes to the home worker of the `system` leader, which fences
+    /// them: see `RangeHost+Liveness`. Every node tracks heartbeats all the time, so a change of
+    /// leader does not restart a node's grace period.
     private func reportSilence() {
         guard let group = groups[.system], group.node.role == .leader else { return }
         let limit = Int(RangeLimits.silenceMax.nanoseconds / options.tick.nanoseconds)
-        for node in peers.nodes where peers.silence(of: node) >= limit {
+        for node in peers.nodes
+        where connectivity.shouldFence(node, isSilent: peers.silence(of: node) >= limit) {
             sendBuffer.send(.nodeSilent, to: group.home) { $0.append(bigEndian: node.rawValue) }
         }
     }

@@ -34,6 +34,9 @@ final class RangeGroup {
     var history: TermHistory
     /// The tick of the last message from a leader.
     var heardAt = 0
+    /// The commit index in the leader's last append. After a restart it is `max` until the first
+    /// append, which the start of the node's epoch causes in every range.
+    var leaderCommit: UInt64 = 0
     /// The most recently detected loss of log entries on this replica.
     var loss: LostEntries?
     /// The replica set that the leader is moving towards, or nil if the members already match it.

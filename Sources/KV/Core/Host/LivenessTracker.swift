@@ -10,7 +10,9 @@ import Base
 /// Invariants:
 /// - A node is never fenced within `RangeLimits.leaseTime` of a heartbeat that this leader
 ///   received, so a lease granted for that heartbeat expires first.
-/// - A node counts as stalled only after this host has led for `RangeLimits.workerStallMax`.
+/// - A node counts as stalled only after this host has led for `RangeLimits.workerStallMax`,
+///   not counting its own pauses.
+/// - No epoch begins for a node outside the serving majority.
 /// - At most one change per node is returned within `RangeLimits.silenceMax`, unless the node
 ///   registry is updated or leadership starts again in between.
 struct LivenessTracker: ~Copyable {
@@ -27,10 +29,25 @@ struct LivenessTracker: ~Copyable {
     private var leadingSince = Instant.zero
     private var heardAt: [NodeID: Instant] = [:]
     private var proposedAt: [NodeID: Instant] = [:]
+    /// For how long this host has run without a heartbeat from each node, as of `checkedAt`.
+    private var silences: [NodeID: Duration] = [:]
+    private var checkedAt = Instant.zero
+    /// The cluster loop's last view. Nil until it has sent one, which it does only if it has peers.
+    private(set) var view: ClusterView?
+
+    mutating func receiveView(_ body: RawSpan) throws(ByteShortage) {
+        var reader = ByteReader(body)
+        view = try ClusterView(body, reader: &reader)
+    }
+
+    /// An excluded node's lease requests are ignored, so that it can be fenced.
+    func isExcluded(_ node: NodeID) -> Bool { view?.excluded.contains(node) == true }
 
     /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant) {
         leadingSince = now
+        checkedAt = now
+        silences = [:]
         heardAt = [:]
         proposedAt = [:]
     }
@@ -40,30 +57,46 @@ struct LivenessTracker: ~Copyable {
         from node: NodeID, epoch: LivenessEpoch, in nodeRegistry: NodeRegistry, at now: Instant
     ) -> EpochChange? {
         heardAt[node] = now
+        silences[node] = .zero
         if let known = nodeRegistry[node], known.epoch >= epoch { return nil }
+        if view?.outside.contains(node) == true { return nil }
         return change(.begin, node, epoch, at: now)
     }
 
-    /// Handles the cluster loop's report that a node is silent. Returns a `.fence` if the node is
-    /// alive in the registry and its workers are silent too.
+    /// Handles the cluster loop's report that a node is silent or excluded. Returns a `.fence` if
+    /// the node is alive in the registry and its workers are silent too.
     mutating func recordSilence(
         of node: NodeID, in nodeRegistry: NodeRegistry, at now: Instant
     ) -> EpochChange? {
+        // An excluded node is not silent, so the previous leader may just have granted it a lease.
+        if isExcluded(node), now < leadingSince + RangeLimits.leaseTime { return nil }
         guard let known = nodeRegistry[node], !known.isOver,
             heardAt[node, default: .zero] + RangeLimits.leaseTime <= now
         else { return nil }
         return change(.fence, node, known.epoch, at: now)
     }
 
-    /// Returns a `.fence` if a live node has sent no heartbeat for `RangeLimits.workerStallMax`.
-    mutating func checkStall(
-        of node: NodeID, in nodeRegistry: NodeRegistry, at now: Instant
-    ) -> EpochChange? {
-        let heard = max(heardAt[node] ?? .zero, leadingSince)
-        guard heard + RangeLimits.workerStallMax <= now, let known = nodeRegistry[node] else {
-            return nil
+    /// Returns a `.fence` for each live node that has sent no heartbeat for
+    /// `RangeLimits.workerStallMax`. Call it at every renewal of the lease.
+    mutating func checkStalls(
+        besides own: NodeID, in nodeRegistry: NodeRegistry, at now: Instant
+    ) -> [EpochChange] {
+        // In a longer interval this host was paused, and heartbeats may be waiting unread.
+        let elapsed = min(now - checkedAt, RangeLimits.leaseTime)
+        checkedAt = now
+        var changes: [EpochChange] = []
+        for node in nodeRegistry.alive where node != own {
+            // Behind a broken link, `ServingMajority` decides which of the two ends has to go.
+            let isExcused = view?.detoured.contains(node) == true
+            let added = min(elapsed, now - heardAt[node, default: .zero])
+            let silence = isExcused ? .zero : silences[node, default: .zero] + added
+            silences[node] = silence
+            guard silence >= RangeLimits.workerStallMax, let known = nodeRegistry[node],
+                let fence = change(.fence, node, known.epoch, at: now)
+            else { continue }
+            changes.append(fence)
         }
-        return change(.fence, node, known.epoch, at: now)
+        return changes
     }
 
     /// Records an update of the node registry. The next change of any node may then be proposed

@@ -47,13 +47,17 @@ struct PlacementScheduler: ~Copyable {
         // Pausing the balancer stops optional moves, but not repairs.
         let settled = nodeRegistry.isBalancerPaused ? [] : history.settled(at: now)
         let isDrained = nodeRegistry[ownNode]?.isDrained == true
+        let gathersVotes = nodeRegistry.activeVersion.map { $0 >= .isolation } ?? false
+        let systemVoters = gathersVotes ? map.descriptor(.system)?.voters ?? [] : []
         var requests: [ReconfigureRequest] = []
         for store in StoreKind.allCases {
             let led = replicas.filter { $0.isLeading && $0.descriptor.id.store == store }
             if led.isEmpty { continue }
             let (current, positions) = Self.members(of: map[store], ledHere: led)
-            let desired = Placement(of: store, in: nodeRegistry, away: away, settled: settled)
-                .plan(current)
+            let desired = Placement(
+                of: store, in: nodeRegistry, away: away, settled: settled,
+                systemVoters: systemVoters
+            ).plan(current)
             let own = zip(led, positions).compactMap { replica, position in
                 let voters = desired[position].voters
                 let leader = isDrained ? Placement.leader(among: voters, nodeRegistry) : nil

@@ -31,6 +31,8 @@ extension RangeHost {
                 if update.range.store == .system {
                     nodeRegistryKnownAt = update.askedAt
                 }
+            } else if kind == .clusterView {
+                try liveness.receiveView(body)
             } else if kind == .nodeSilent {
                 try receiveSilence(body)
             } else if kind == .recovery {

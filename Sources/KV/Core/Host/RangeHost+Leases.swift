@@ -158,6 +158,7 @@ extension RangeHost {
         }
         guard request.number > 0 else { return }
         if replica.descriptor.id.store == .system {
+            if liveness.isExcluded(request.holder.node) { return }
             recordHeartbeat(request.holder.node, request.epoch, replica)
             // A fenced epoch gets no lease, so that the node finds out that it is fenced.
             if let life = nodeRegistry[request.holder.node], life.ended >= request.epoch { return }

@@ -18,13 +18,23 @@ extension RangeHost {
         return life.ended >= epoch
     }
 
+    package var clusterView: ClusterView { liveness.view ?? ClusterView() }
+
+    /// Whether this node's voters are behind, or may be because the cluster loop has not told yet.
+    package var isCatchingUp: Bool {
+        liveness.view?.isCatchingUp ?? (isClustered && nodeRegistry.alive.count > 1)
+    }
+
+    /// Whether a node is out of reach. Cheaper than a look at `clusterView`.
+    package var hasUnreachablePeers: Bool { liveness.view?.unreachable.isEmpty == false }
+
     /// Records a node's heartbeat on the leader of `system`, and proposes its epoch if that is new.
     func recordHeartbeat(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
         let change = liveness.recordHeartbeat(from: node, epoch: epoch, in: nodeRegistry, at: now)
         if let change { propose(change, to: replica) }
     }
 
-    /// Handles the cluster loop's report that a node has been silent for `silenceMax`.
+    /// Handles the cluster loop's report that a node is excluded or silent for `silenceMax`.
     func receiveSilence(_ body: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(body)
         let node = NodeID(try reader.readUInt64(body))
@@ -38,10 +48,8 @@ extension RangeHost {
     /// long.
     func fenceStalledNodes(_ replica: RangeReplica) {
         guard replica.isLeading, replica.descriptor.id.store == .system else { return }
-        for node in nodeRegistry.alive where node != address.node {
-            if let change = liveness.checkStall(of: node, in: nodeRegistry, at: now) {
-                propose(change, to: replica)
-            }
+        for change in liveness.checkStalls(besides: address.node, in: nodeRegistry, at: now) {
+            propose(change, to: replica)
         }
     }
 

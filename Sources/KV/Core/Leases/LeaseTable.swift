@@ -26,8 +26,7 @@ struct HeldLease {
     /// Schedules the next renewal for a multiple of `leaseRenewAfter`. All replicas of a node then
     /// renew in the same turn, and their messages share one block per destination.
     mutating func scheduleRenewal(after now: Instant) {
-        let period = UInt64(RangeLimits.leaseRenewAfter.nanoseconds)
-        renewAt = Instant(nanoseconds: (now.nanoseconds / period + 1) * period)
+        renewAt = now.nextMultiple(of: RangeLimits.leaseRenewAfter)
     }
 
     /// Assigns the next request number and records the send time.

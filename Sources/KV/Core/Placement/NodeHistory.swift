@@ -7,6 +7,7 @@ import Base
 package struct NodeHistory {
     private var fencedSince: [NodeID: Instant] = [:]
     private var inService: [NodeID: (epoch: LivenessEpoch, since: Instant)] = [:]
+    private var replaced: Set<NodeID> = []
 
     package init() {}
 
@@ -14,6 +15,7 @@ package struct NodeHistory {
     package mutating func record(_ nodeRegistry: NodeRegistry, at now: Instant) {
         let old = self
         self = NodeHistory()
+        replaced = Set(nodeRegistry.successors.keys)
         for (node, known) in nodeRegistry.nodes {
             if known.isOver { fencedSince[node] = old.fencedSince[node] ?? now }
             guard known.isInService else { continue }
@@ -23,9 +25,9 @@ package struct NodeHistory {
         }
     }
 
-    /// The nodes that have been fenced for `RangeLimits.absenceMax`.
+    /// The nodes that have been fenced for `RangeLimits.absenceMax`, or that have a successor.
     package func away(at now: Instant) -> Set<NodeID> {
-        Set(fencedSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
+        replaced.union(fencedSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
     }
 
     /// The nodes that have been in service for `RangeLimits.nodeSettle` without interruption.

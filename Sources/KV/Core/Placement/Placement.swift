@@ -18,7 +18,8 @@ import Base
 /// if there are enough of them, and otherwise keeps them.
 ///
 /// With two nodes, one is the voter and remains so. If the vote moved to a node that joined later
-/// and that node died, the range would be lost although its data is not.
+/// and that node died, the range would be lost although its data is not. The voter of `system` gets
+/// the votes of all ranges, so that the cluster survives the loss of the other node.
 package struct Placement {
     /// The current or desired members of one range.
     package struct Members: Equatable, Sendable {
@@ -51,11 +52,14 @@ package struct Placement {
     /// The numbers of replicas and of voters per range that `nodes` allow.
     private let copies: Int
     private let voterCount: Int
+    /// In a cluster of two, the index of the node that gets every vote.
+    private var soleVoter: Int?
 
     /// `away` are the nodes that have been dead for long. `settled` are those that have been in
     /// service for long enough to receive replicas and votes that no repair requires.
     package init(
-        of store: StoreKind, in nodeRegistry: NodeRegistry, away: Set<NodeID>, settled: Set<NodeID>
+        of store: StoreKind, in nodeRegistry: NodeRegistry, away: Set<NodeID>, settled: Set<NodeID>,
+        systemVoters: [NodeID] = []
     ) {
         let voters = nodeRegistry.voters(of: store)
         self.store = store
@@ -64,6 +68,9 @@ package struct Placement {
         isPartial = Self.isPartial(store, nodeRegistry)
         copies = min(Self.copies(of: store, voters: voters, nodeRegistry), nodes.count)
         voterCount = Self.voterCount(copies, votersMax: voters)
+        if nodes.count == 2, store != .system {
+            soleVoter = nodes.firstIndex { $0.isAlive && systemVoters == [$0.id] }
+        }
     }
 
     /// The desired members of each range, in the order of `current`, which lists the ranges of the
@@ -72,7 +79,9 @@ package struct Placement {
         let holders =
             store == .dist
             ? routeHolders(current) : Assignment.solve(current.map(replicaDemand), on: nodes)
-        let voters = Assignment.solve(zip(current, holders).map(voteDemand), on: nodes)
+        let voters =
+            soleVoter.map { Array(repeating: [$0], count: current.count) }
+            ?? Assignment.solve(zip(current, holders).map(voteDemand), on: nodes)
         return current.indices.map { index in
             let range = current[index]
             // A leaving node keeps its replicas while its clients disconnect.
@@ -128,8 +137,10 @@ package struct Placement {
 
     private func voteDemand(_ range: Members, among holders: [Int]) -> Assignment.Demand {
         let isPlaced = holders.allSatisfy { range.hasReplica(on: nodes[$0].id) }
+        // A learner that is away gets no vote, and the number of the others may be even.
+        let candidates = holders.count { !nodes[$0].isAway || range.voters.contains(nodes[$0].id) }
         var demand = Assignment.Demand(
-            range: range.range, count: voterCount,
+            range: range.range, count: Self.voterCount(candidates, votersMax: voterCount),
             isMovable: isPlaced && nodes.count > 2 && hasAllVoters(range))
         for index in holders {
             let node = nodes[index]

@@ -7,7 +7,7 @@ struct PlacementNode {
     /// naming the zones one node at a time does not draw every range to the first node.
     let zone: Int
     let isAlive: Bool
-    /// Dead for `RangeLimits.absenceMax`.
+    /// Dead for `RangeLimits.absenceMax`, or replaced by another node.
     let isAway: Bool
     /// In service for `RangeLimits.nodeSettle`.
     let isSettled: Bool

@@ -114,6 +114,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
         if gossip?.fired(token) == true { return }
         machine.tick(wallTime: loop.wallTime)
+        if let links { machine.noteStalledPeers(links.awaitsHandshake) }
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
         }
@@ -127,7 +128,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     }
 
     private func scheduleTick() {
-        _ = loop.schedule(at: loop.now + machine.options.tick, token: 0)
+        _ = loop.schedule(at: loop.now.nextMultiple(of: machine.options.tick), token: 0)
     }
 
     package func turnEnding() {

@@ -57,6 +57,9 @@ public enum ClusterEvent: Equatable, Sendable {
     /// `ranges` of `total` ranges have no majority that the reporting node can reach.
     case quorumLost(ranges: Int, total: Int, unreachable: [Member])
     case quorumRegained(seconds: Int)
+    /// Both nodes run, but `to` does not hear `from`. The `excluded` nodes serve no clients.
+    case linkBroken(from: Member, to: Member, excluded: [Member])
+    case linkRestored(from: Member, to: Member)
 
     var described: EventDescription {
         switch self {
@@ -79,6 +82,16 @@ public enum ClusterEvent: Equatable, Sendable {
                 ]
             )
         case .quorumRegained(let seconds): (.quorumRegained, [("seconds", .number(seconds))])
+        case .linkBroken(let from, let to, let excluded):
+            (
+                .linkBroken,
+                [
+                    ("from", .text(from.summary)), ("to", .text(to.summary)),
+                    ("excluded", .list(excluded.map(\.summary))),
+                ]
+            )
+        case .linkRestored(let from, let to):
+            (.linkRestored, [("from", .text(from.summary)), ("to", .text(to.summary))])
         }
     }
 

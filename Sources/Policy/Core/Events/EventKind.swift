@@ -137,4 +137,6 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case rangeUnresolved
     case queueNearlyFull
     case subscriberIsolated
+    case linkBroken
+    case linkRestored
 }

@@ -166,6 +166,8 @@ package enum EventTable {
         row(.rangeUnresolved, "RANGE_UNRESOLVED", .node, .error),
         row(.queueNearlyFull, "QUEUE_NEARLY_FULL", .session, .warning),
         row(.subscriberIsolated, "SUBSCRIBER_ISOLATED", .session, .warning),
+        row(.linkBroken, "LINK_BROKEN", .node, .error),
+        row(.linkRestored, "LINK_RESTORED", .node, .warning),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -1,0 +1,81 @@
+import Base
+
+/// The cluster loop's conclusions about links and replicas. It sends them to every worker of its
+/// node when they change (`clusterView`).
+///
+/// ```
+///   service u8 | flags u8 | outside, excluded, unreachable, detoured, lagging, stopping, senders
+///   and receivers of the broken links: count u16, node u64 each
+///   flags: 1 is catching up, 2 is needed
+/// ```
+/// It never leaves the node and has no version. All lists are sorted, and may include this node.
+package struct ClusterView: Equatable, Sendable {
+    /// What this node does with clients.
+    package enum Service: UInt8, Sendable {
+        case serving
+        /// It refuses new clients and keeps the connected ones.
+        case refusing
+        /// It also closes the connected ones.
+        case closing
+    }
+
+    package var service = Service.serving
+    /// Whether this node's voters are too far behind for it to be ready.
+    package var isCatchingUp = false
+    /// Whether this node must delay its stop, because a range would have to wait for a voter that
+    /// is catching up.
+    package var isNeeded = false
+    /// The nodes that are not in the serving majority now. No epoch of theirs begins.
+    package var outside: [NodeID] = []
+    /// The running nodes that have been outside for long. Their epochs are fenced.
+    package var excluded: [NodeID] = []
+    /// The nodes that not even a detour has reached for `ConnectivityLimits.refuseAfter`.
+    package var unreachable: [NodeID] = []
+    /// The nodes that only a detour reaches. Frames between workers take no detour.
+    package var detoured: [NodeID] = []
+    package var lagging: [NodeID] = []
+    package var stopping: [NodeID] = []
+    /// The lasting broken links between running nodes.
+    package var brokenLinks: [BrokenLink] = []
+
+    package init() {}
+
+    /// Whether too many voters of a range are unreachable.
+    package func lacksQuorum(_ range: RangeDescriptor) -> Bool {
+        let missing = range.voters.count(where: unreachable.contains)
+        return missing > 0 && 2 * missing >= range.voters.count
+    }
+
+    /// Whether a node could not fully replace another that fails.
+    package func isImpaired(_ node: NodeID) -> Bool {
+        outside.contains(node) || lagging.contains(node) || stopping.contains(node)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.append(service.rawValue)
+        writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0))
+        for nodes in [outside, excluded, unreachable, detoured, lagging, stopping] {
+            writer.append(nodeList: nodes)
+        }
+        writer.append(nodeList: brokenLinks.map(\.from))
+        writer.append(nodeList: brokenLinks.map(\.to))
+    }
+
+    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        guard let service = Service(rawValue: try reader.readUInt8(bytes)) else {
+            throw ByteShortage()
+        }
+        self.service = service
+        let flags = try reader.readUInt8(bytes)
+        isCatchingUp = flags & 1 != 0
+        isNeeded = flags & 2 != 0
+        outside = try reader.readNodeList(bytes)
+        excluded = try reader.readNodeList(bytes)
+        unreachable = try reader.readNodeList(bytes)
+        detoured = try reader.readNodeList(bytes)
+        lagging = try reader.readNodeList(bytes)
+        stopping = try reader.readNodeList(bytes)
+        let senders = try reader.readNodeList(bytes)
+        brokenLinks = zip(senders, try reader.readNodeList(bytes)).map(BrokenLink.init)
+    }
+}

@@ -1,0 +1,117 @@
+import Base
+
+/// Follows the links and replicas of the cluster over time, and derives the `ClusterView`.
+///
+/// ```
+///   heartbeats -> LinkTable -> LinkGraph -> detours for consensus frames
+///                                        -> ServingMajority -> ExclusionTable -> fences
+///                                                           -> OutageWatch    -> clients
+///   local voters -> CatchUpWatch -> readiness, tolerated failures, the delay of a stop
+/// ```
+/// Nothing here affects safety: a wrong view can only close clients, move leaders, or propose a
+/// fence, which the log decides. Owned by a `ConsensusMachine`, and bounded by its peers.
+final class Connectivity {
+    /// What the Raft groups of this node show.
+    struct Quorums {
+        /// Whether most voters of `system` are reachable, and most voters of every local range.
+        var hasSystem: Bool
+        var hasAll: Bool
+        /// See `ClusterView.isNeeded`.
+        var needThisNode: Bool
+    }
+
+    var links = LinkTable()
+    var catchUp = CatchUpWatch()
+    private var exclusions = ExclusionTable()
+    private var outage = OutageWatch()
+    /// Nil until the first review.
+    private(set) var view: ClusterView?
+    /// The time that the cluster loop had run at the last review. All other times are on this
+    /// scale.
+    private var time = Duration.zero
+    private var unreachableSince: [NodeID: Duration] = [:]
+    private var fencesFrom = Duration.zero
+    private var disturbedUntil = Duration.zero
+    /// When no link was broken, when the node was not stopping, and when its report last changed.
+    private var intactAt = Duration.zero
+    private var stayingAt = Duration.zero
+    private var reported = (number: UInt64(0), at: Duration.zero)
+
+    /// Returns the view if it has changed. Call it once per heartbeat, after refreshing `links`.
+    func review(_ quorums: Quorums, at time: Duration) -> ClusterView? {
+        self.time = time
+        let serving = quorums.hasSystem ? links.majority : []
+        exclusions.review(running: links.running, serving: serving, at: time)
+        // If most nodes lack a range, their clients would find nothing better elsewhere.
+        let canServe =
+            serving.contains(links.own.node) && (quorums.hasAll || links.reachesMostMembers)
+        outage.review(canServe: canServe, isExcluded: isExcluded, at: time)
+        recordTimes(quorums)
+        let current = makeView(serving, quorums)
+        guard current != view else { return nil }
+        view = current
+        return current
+    }
+
+    private func recordTimes(_ quorums: Quorums) {
+        // After an outage the links open one by one, so every node gets a new grace period.
+        if !quorums.hasSystem { fencesFrom = time + RangeLimits.silenceMax }
+        if links.isEnabled, !quorums.hasSystem || !links.brokenLinks.isEmpty {
+            disturbedUntil = time + ConnectivityLimits.recoveryTime
+        }
+        if links.brokenLinks.isEmpty { intactAt = time }
+        if !links.own.isStopping { stayingAt = time }
+        if links.own.number != reported.number { reported = (links.own.number, time) }
+        let earlier = unreachableSince
+        unreachableSince = [:]
+        guard links.graph.reachable.count <= links.peers.count else { return }
+        for node in links.peers where !links.graph.reachable.contains(node) {
+            unreachableSince[node] = earlier[node] ?? time
+        }
+    }
+
+    private func makeView(_ serving: Set<NodeID>, _ quorums: Quorums) -> ClusterView {
+        var view = ClusterView()
+        view.service = outage.service
+        view.isCatchingUp = catchUp.isCatchingUp
+        view.isNeeded = quorums.needThisNode && time < stayingAt + ConnectivityLimits.stopDelayMax
+        view.excluded = exclusions.excluded.sorted()
+        if links.isEnabled, serving.count <= links.peers.count || !view.excluded.isEmpty {
+            let all = Set(links.peers + [links.own.node])
+            view.outside = all.subtracting(serving).union(view.excluded).sorted()
+        }
+        let overdue = time - ConnectivityLimits.refuseAfter
+        view.unreachable = unreachableSince.filter { $0.value <= overdue }.keys.sorted()
+        view.detoured = links.graph.detours.keys.sorted()
+        view.lagging = links.lagging
+        view.stopping = links.stopping
+        if time > intactAt + ConnectivityLimits.excludeAfter {
+            view.brokenLinks = Array(links.brokenLinks.prefix(ConnectivityLimits.brokenLinksMax))
+        }
+        return view
+    }
+
+    func recordStall() { outage.recordStall() }
+
+    /// Whether this node is excluded.
+    var isExcluded: Bool { exclusions.excluded.contains(links.own.node) }
+
+    /// Whether a link or the quorum is missing, or was a moment ago.
+    var isDisturbed: Bool { time < disturbedUntil }
+
+    /// Whether the leader of `system` should fence a node. Silence is no reason while a detour
+    /// reaches the node, because the leader itself may be the one that has to go.
+    func shouldFence(_ node: NodeID, isSilent: Bool) -> Bool {
+        time >= fencesFrom
+            && (isSilent && !links.graph.reachable.contains(node)
+                || exclusions.excluded.contains(node))
+    }
+
+    /// A peer gets one in this many heartbeats. Silence is measured from the last one, so fewer
+    /// heartbeats never delay the detection of a failure.
+    var heartbeatStride: Int {
+        guard links.isEnabled, !isDisturbed, time >= reported.at + ConnectivityLimits.linkSilenceMax
+        else { return 1 }
+        return min(max(links.peers.count / 2, 1), ConnectivityLimits.heartbeatStrideMax)
+    }
+}

@@ -1,0 +1,37 @@
+import Base
+
+/// Decides when a node outside the serving majority is excluded, and when it is readmitted.
+///
+/// Owned by `Connectivity`. One entry per node at most. Invariant: a node is excluded only after it
+/// has been outside for `ConnectivityLimits.excludeAfter` without interruption.
+package struct ExclusionTable {
+    package private(set) var excluded: Set<NodeID> = []
+    /// Since when each node has been outside but not excluded, or inside but still excluded.
+    private var changedAt: [NodeID: Duration] = [:]
+    private var nextReadmission = Duration.zero
+
+    package init() {}
+
+    /// `running` are the nodes that are known to run. `serving` is empty if there is no majority.
+    package mutating func review(running: Set<NodeID>, serving: Set<NodeID>, at time: Duration) {
+        if excluded.isEmpty, changedAt.isEmpty, running.count == serving.count { return }
+        // A silent node is fenced for its silence, and need not wait when it returns.
+        excluded.formIntersection(running)
+        let earlier = changedAt
+        changedAt = [:]
+        guard !serving.isEmpty else { return }
+        for node in running.sorted() where serving.contains(node) == excluded.contains(node) {
+            let since = earlier[node] ?? time
+            if !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter {
+                excluded.insert(node)
+            } else if serving.contains(node),
+                time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission)
+            {
+                excluded.remove(node)
+                nextReadmission = time + ConnectivityLimits.readmitInterval
+            } else {
+                changedAt[node] = since
+            }
+        }
+    }
+}

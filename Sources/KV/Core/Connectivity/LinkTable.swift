@@ -1,0 +1,95 @@
+import Base
+
+/// The newest `LinkReport` of each node, and what follows from them.
+///
+/// Each heartbeat carries its sender's report, and those of the nodes that the receiver does not
+/// hear. Reports thus cross any path of working links, and nothing is forwarded while all links
+/// work.
+///
+/// Owned by `Connectivity`. One report per peer. Invariant: after `refresh`, the derived fields
+/// match the reports and the registry.
+struct LinkTable {
+    /// Whether the cluster version allows reports and detours.
+    private(set) var isEnabled = false
+    private(set) var nodeRegistry = NodeRegistry()
+    private(set) var own = LinkReport(node: NodeID(0), heard: [])
+    private var reports: [NodeID: LinkReport] = [:]
+    private(set) var peers: [NodeID] = []
+    private var isStale = true
+
+    private(set) var graph = LinkGraph()
+    /// The nodes that are reachable, or at least heard.
+    private(set) var running: Set<NodeID> = []
+    /// See `ServingMajority`.
+    private(set) var majority: Set<NodeID> = []
+    /// Among the running nodes, and sorted.
+    private(set) var brokenLinks: [BrokenLink] = []
+    private(set) var lagging: [NodeID] = []
+    private(set) var stopping: [NodeID] = []
+    /// The dead nodes that have a successor: see `NodeRegistry.successors`.
+    private(set) var replaced: Set<NodeID> = []
+
+    mutating func record(_ update: NodeRegistry) {
+        guard update.version >= nodeRegistry.version else { return }
+        nodeRegistry = update
+        replaced = Set(update.successors.keys)
+        if let active = update.activeVersion, active >= .isolation { isEnabled = true }
+        isStale = true
+    }
+
+    mutating func record(_ report: LinkReport, from sender: NodeID) {
+        // The sender knows the cluster version, which a node that has just started may not.
+        isEnabled = true
+        if let known = reports[report.node] {
+            guard sender == report.node ? report != known : report.isNewer(than: known) else {
+                return
+            }
+        } else if !peers.contains(report.node) {
+            return
+        }
+        reports[report.node] = report
+        isStale = true
+    }
+
+    /// Takes this node's current report, without a number. Returns whether the graph was rebuilt.
+    mutating func refresh(own current: LinkReport, peers: [NodeID]) -> Bool {
+        var current = current
+        current.number = own.number
+        guard isStale || current != own || peers != self.peers else { return false }
+        if current != own { current.number += 1 }
+        (own, self.peers, isStale) = (current, peers, false)
+        reports = reports.filter { peers.contains($0.key) }
+        derive()
+        return true
+    }
+
+    private mutating func derive() {
+        let all = Array(reports.values) + [own]
+        graph = LinkGraph(of: own.node, peers: peers, reports: all)
+        running = graph.reachable.union(own.heard)
+        majority = ServingMajority.choose(
+            among: graph.reachable, without: graph.brokenLinks(among: graph.reachable),
+            in: nodeRegistry)
+        let current = all.filter { running.contains($0.node) }
+        lagging = current.filter(\.isLagging).map(\.node).sorted()
+        stopping = current.filter(\.isStopping).map(\.node).sorted()
+        // A node that is loading its data is heard before it accepts links.
+        brokenLinks = graph.brokenLinks(among: running.subtracting(lagging).union(graph.reachable))
+    }
+
+    /// Whether most members of the cluster are reachable.
+    var reachesMostMembers: Bool {
+        2 * graph.reachable.count > 1 + peers.count { nodeRegistry[$0]?.standing != .gone }
+    }
+
+    /// Appends the reports for a peer to its heartbeat. `turn` rises with each heartbeat.
+    func appendReports(for peer: NodeID, turn: Int, to writer: inout ByteWriter) {
+        guard isEnabled, own.number > 0 else { return }
+        own.encode(into: &writer)
+        let unheard = brokenLinks.compactMap { $0.to == peer ? reports[$0.from] : nil }
+        let count = min(unheard.count, ConnectivityLimits.forwardedReportsMax)
+        for offset in 0..<count {
+            unheard[(turn * count + offset) % unheard.count].encode(into: &writer)
+        }
+    }
+}

@@ -1,0 +1,28 @@
+/// Decides what a node does with its clients while it cannot serve them.
+///
+/// Owned by `Connectivity`. Invariant: within one outage, `service` only moves from `serving`
+/// through `refusing` to `closing`.
+package struct OutageWatch {
+    package private(set) var service = ClusterView.Service.serving
+    private var since: Duration?
+    private var closeAfter = ConnectivityLimits.closeAfter
+
+    package init() {}
+
+    /// Records that the missing voters are stalled, and not cut off or dead.
+    package mutating func recordStall() { closeAfter = ConnectivityLimits.closeAfterStall }
+
+    package mutating func review(canServe: Bool, isExcluded: Bool, at time: Duration) {
+        guard !canServe || isExcluded else {
+            self = OutageWatch()
+            return
+        }
+        let start = since ?? time
+        since = start
+        if isExcluded || time >= start + closeAfter {
+            service = .closing
+        } else if service == .serving, time >= start + ConnectivityLimits.refuseAfter {
+            service = .refusing
+        }
+    }
+}
