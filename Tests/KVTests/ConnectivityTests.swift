@@ -30,7 +30,8 @@ struct ConnectivityTests {
         let reports = nodes.map { node in
             LinkReport(
                 node: node,
-                heard: nodes.filter { $0 != node && !cuts.contains(BrokenLink(from: $0, to: node)) })
+                heard: nodes.filter { $0 != node && !cuts.contains(BrokenLink(from: $0, to: node)) }
+            )
         }
         return LinkGraph(of: own, peers: nodes.filter { $0 != own }, reports: reports)
     }
@@ -94,7 +95,8 @@ struct ConnectivityTests {
         #expect(excluded == [0, 0, 0, 0, 0, 0, 0, 2, 2, 1, 1, 0])
     }
 
-    @Test("a node keeps its clients longer if its peers are only stalled", arguments: [false, true])
+    @Test(
+        "a node keeps its clients longer if its peers are only stalled", arguments: [false, true])
     func outage(isStalled: Bool) {
         var watch = OutageWatch()
         if isStalled { watch.recordStall() }

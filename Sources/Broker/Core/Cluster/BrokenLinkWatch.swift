@@ -28,6 +28,8 @@ package struct BrokenLinkWatch {
         reported += broken
         let excluded = view.excluded.map(member)
         return restored.map { .linkRestored(from: member($0.from), to: member($0.to)) }
-            + broken.map { .linkBroken(from: member($0.from), to: member($0.to), excluded: excluded) }
+            + broken.map {
+                .linkBroken(from: member($0.from), to: member($0.to), excluded: excluded)
+            }
     }
 }

@@ -1,6 +1,6 @@
 import Base
 
-/// Decides when to tell the operator that this node has lost its quorum, and has regained it. 
+/// Decides when to tell the operator that this node has lost its quorum, and has regained it.
 /// `OutageWatch` decides what happens to the clients.
 ///
 /// A quorum of `system` confirms every lease on that range, so a lease proves that one exists.

@@ -45,7 +45,9 @@ package struct LinkGraph {
     package func brokenLinks(among nodes: Set<NodeID>) -> [BrokenLink] {
         let sorted = nodes.sorted()
         return sorted.flatMap { sender in
-            sorted.filter { isBroken(from: sender, to: $0) }.map { BrokenLink(from: sender, to: $0) }
+            sorted.filter { isBroken(from: sender, to: $0) }.map {
+                BrokenLink(from: sender, to: $0)
+            }
         }
     }
 }
