@@ -172,8 +172,9 @@ class Round:
             time.sleep(min(left, 1))
             if (found := self.ready()) != ready:
                 ready, seconds = found, time.monotonic() - began
+        # Without one, fewer nodes may serve if they reach a quorum through other nodes.
         has_majority = any(map(self.cut.connects, itertools.combinations(self.nodes, self.quorum)))
-        if (has_majority or ready) and (len(ready) < self.quorum or not self.cut.connects(ready)):
+        if (has_majority and len(ready) < self.quorum) or not self.cut.connects(ready):
             raise Failure(f"the ready nodes {names(ready)} are not a fully connected majority")
         return ready, seconds
 

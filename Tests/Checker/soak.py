@@ -31,8 +31,6 @@ NODE_OPTIONS = {
     "loops": 2,
     # The checker cannot know which messages a full queue has dropped.
     "tenantDefaults.SessionInboxSize": 65535,
-    # QoS 0 messages for persistent sessions may be dropped while a range changes its leader.
-    "cluster.balancer.enabled": False,
     # A busy test machine must not make the node refuse clients.
     "limits.loopLag": "1m",
 }

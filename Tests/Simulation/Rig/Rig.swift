@@ -629,7 +629,9 @@ package final class Rig {
             while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
         }
         box.settle()
-        loop.endTurn(now: now, wallTime: wallTime(of: index))
+        loop.endTurn(now: now, wallTime: wallTime(of: index)) { peer in
+            paused.contains { id(of: $0) == peer && !isCut(own, rigWorkers.count + $0) }
+        }
         carry(loop.sendBuffer, from: loop.address, own)
     }
 

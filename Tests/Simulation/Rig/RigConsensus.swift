@@ -39,10 +39,11 @@ final class RigConsensus {
     /// Starts a graceful shutdown of the node.
     func beginShutdown() { machine.beginShutdown() }
 
-    func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime) {
+    func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime, isStalled: (NodeID) -> Bool) {
         step += 1
         if nextTick <= now {
             machine.tick(wallTime: wallTime())
+            machine.noteStalledPeers(isStalled)
             nextTick = now + machine.options.tick
         }
         do throws(StoreError) {

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import KV
 import MQTT
 
 /// Watches one node from outside, as a load balancer and its clients do.
@@ -69,6 +70,9 @@ final class NodeProbe {
                 continue
             }
             obstacles += health.leaderless + health.obstacles
+            if health.view.service != .serving { obstacles.append("partitioned") }
+            if health.view.isCatchingUp { obstacles.append("catchingUp") }
+            if health.isDiskFull { obstacles.append("diskFull") }
             if health.isDraining || health.isOutOfService { obstacles.append("draining") }
             if health.isLate || health.isShortOfMemory { obstacles.append("overloaded") }
             toleratedFailures = min(toleratedFailures, health.toleratedFailures)

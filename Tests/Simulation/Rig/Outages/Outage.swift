@@ -69,6 +69,17 @@ struct Outage: CustomStringConvertible {
             && !severed.contains { nodes.contains($0.from) && nodes.contains($0.to) }
     }
 
+    /// Whether most of `count` nodes reach each other, if necessary through other nodes.
+    func leavesQuorum(of count: Int) -> Bool {
+        (0..<count).contains { start in
+            var group = [start]
+            for _ in 0..<count {
+                group = (0..<count).filter { node in group.contains { connects([$0, node]) } }
+            }
+            return 2 * group.count > count
+        }
+    }
+
     /// The size of the largest fully connected group among `count` nodes.
     func largestGroup(of count: Int) -> Int {
         let groups = (0..<1 << count).map { bits in (0..<count).filter { bits >> $0 & 1 == 1 } }

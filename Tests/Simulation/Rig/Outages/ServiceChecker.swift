@@ -68,8 +68,18 @@ final class ServiceChecker {
         if rig.now >= steadyFrom, let outage { checkMajority(outage, &journal) }
     }
 
-    /// With fewer voters than nodes, a large outage leaves a quorum to some ranges only.
-    private var isDecided: Bool { canServe || rig.options.votersMax == probes.count }
+    /// Whether the outage alone tells if nodes serve. Otherwise that depends on where the voters
+    /// are, or on a quorum that is not fully connected.
+    private var isDecided: Bool {
+        canServe
+            || rig.options.votersMax == probes.count
+                && outage?.leavesQuorum(of: probes.count) == false
+    }
+
+    /// While the majority is only paused, clients have nowhere to go, so a node keeps them longer.
+    private var mayKeepClients: Bool {
+        outage?.kind == .pause && rig.now < steadyFrom + .seconds(6)
+    }
 
     private func check(_ outcome: NodeProbe.Outcome, of probe: NodeProbe, _ journal: inout Journal)
     {
@@ -79,7 +89,7 @@ final class ServiceChecker {
             if outcome != .served { fail("ready node \(probe.node): \(outcome)", &journal) }
         } else if isDecided {
             if outcome != .refused { fail("unready node \(probe.node): \(outcome)", &journal) }
-            if probe.subscriber.client.isConnected {
+            if probe.subscriber.client.isConnected, !mayKeepClients {
                 fail("unready node \(probe.node) keeps its clients", &journal)
             }
         }
