@@ -57,12 +57,13 @@ final class CurlTransfer {
         guard proxyStatus < 300 else {
             return .failure(.unreachable("the proxy responded with status \(proxyStatus)"))
         }
-        if needsOnlyStatus, headerBytes > 0, status >= 200 {
-            return .success(.init(status: status, body: []))
-        }
+        let response = HTTPExchange.Response(
+            status: status, body: body,
+            retryAfterSeconds: apus_curl_large_number(handle, CURLINFO_RETRY_AFTER))
+        if needsOnlyStatus, headerBytes > 0, status >= 200 { return .success(response) }
         if let excess { return .failure(excess) }
         guard code == CURLE_OK else { return .failure(failure(code)) }
-        return .success(.init(status: status, body: body))
+        return .success(response)
     }
 
     // MARK: Options

@@ -16,6 +16,8 @@ package struct HTTPExchange: Sendable {
     package struct Response: Sendable {
         package var status: Int
         package var body: [UInt8]
+        /// From `Retry-After`, or zero.
+        package var retryAfterSeconds = 0
     }
 
     /// The limit on the status lines, headers and trailers of a response together.
@@ -29,8 +31,9 @@ package struct HTTPExchange: Sendable {
     let timeout: Duration
     /// A longer response body fails the request.
     let responseBytesMax: Int
-    /// If true, a body that is too long, too slow or cut off does not fail the request.
-    var needsOnlyStatus = false
+    /// If true, a body that is too long, too slow or cut off does not fail the request. The
+    /// response then has as much of it as has arrived.
+    package var needsOnlyStatus = false
 
     /// `body` is ignored for a GET request. A header replaces an earlier one of the same name.
     package init(

@@ -114,7 +114,8 @@ package final class HTTPTransport: Sendable {
         return result.withLock { $0 }
     }
 
-    private func submit(
+    /// Returns at once. `completion` must not block, and may be called on any thread.
+    package func submit(
         _ exchange: HTTPExchange, _ completion: @escaping @Sendable (Outcome) -> Void
     ) {
         guard let multi else { return completion(.failure(.unreachable("libcurl cannot start"))) }

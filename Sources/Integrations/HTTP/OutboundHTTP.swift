@@ -64,11 +64,8 @@ package final class OutboundHTTP: Sendable {
     /// `connectionsMax` applies to each server. Further requests wait for a connection, up to
     /// `requestsMax` in all.
     init(_ route: OutboundRoute, connectionsMax: Int, requestsMax: Int = 4_096) {
-        var settings = HTTPTransport.Settings()
+        var settings = route.transportSettings
         settings.connectionsMax = connectionsMax
-        settings.reusesConnections = true
-        settings.trust = route.trust
-        if let proxy = route.proxy { settings.route = .proxy(url: proxy.url) }
         self.settings = settings
         self.requestsMax = requestsMax
         self.route = route

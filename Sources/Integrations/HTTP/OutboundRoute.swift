@@ -4,20 +4,34 @@ import Policy
 
 /// An `OutboundConfiguration`, validated, with the contents of its files. Errors quote neither the
 /// proxy's URL nor a file.
-struct OutboundRoute: Sendable {
+package struct OutboundRoute: Sendable {
     /// The option group, such as `webhooks`.
     let group: String
     let trust: HTTPTransport.Trust
     let proxy: (url: String, origin: HTTPOrigin)?
     let headers: ConfiguredHeaders
 
-    init(
+    package init(
         _ options: OutboundConfiguration, group: String, tokenFile: String = ""
     ) throws(PolicyFileError) {
         self.group = group
         trust = options.authorities.isEmpty ? .system : try Self.trust(options.authorities, group)
         proxy = options.proxy.isEmpty ? nil : (options.proxy, try Self.proxy(options.proxy, group))
         headers = try ConfiguredHeaders(options, tokenFile: tokenFile, group: group)
+    }
+
+    /// The settings for one reused connection along this route.
+    package var transportSettings: HTTPTransport.Settings {
+        var settings = HTTPTransport.Settings()
+        settings.reusesConnections = true
+        settings.trust = trust
+        if let proxy { settings.route = .proxy(url: proxy.url) }
+        return settings
+    }
+
+    /// The headers from the files for the server of a URL.
+    package func headers(forURL url: String) -> HTTPExchange.Headers {
+        OutboundHTTP.parse(url).flatMap(HTTPOrigin.init).map(headers.all) ?? []
     }
 
     private static func trust(

@@ -9,7 +9,7 @@ extension ConnectPacket {
             writer.append(bigEndian: UInt16(name.utf8CodeUnitCount))
             writer.append(
                 UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
-            writer.append(version.rawValue)
+            writer.append(version.rawValue | (isBridge ? 0x80 : 0))
             writer.append(flags)
             writer.append(bigEndian: keepAlive)
             if version == .v5 { writer.appendMeasured { properties.encode(into: &$0) } }

@@ -5,6 +5,8 @@ package struct OutboundConfiguration: Equatable, Sendable {
     package var headersFile = ""
     package var basicAuthFile = ""
 
+    package init() {}
+
     static let rows: [OptionRow<Self>] = [
         .text(
             "authorities", \.authorities, "a path", .reload,

@@ -43,8 +43,6 @@ package struct SinkMessage: Sendable {
     package var retain = false
     /// The seconds until the message expires.
     package var expiry: UInt32?
-    /// True for a replayed dead letter, whose sequence number is out of order.
-    package var isReplay = false
 
     package init(topic: [UInt8], payload: [UInt8]) {
         self.topic = topic

@@ -1,0 +1,141 @@
+import Base
+import MQTT
+import Sinks
+
+/// Decodes what a broker sends on one connection, and holds it until the connector takes it.
+///
+/// A two-way bridge must read on to find its PUBACKs, even if nobody takes the messages. It then
+/// drops QoS 0 beyond `bytesFull`, and ends the connection at `bytesMax`, so QoS 1 is sent again.
+struct RemoteInput {
+    private static let bytesFull = 8 << 20
+    private static let bytesMax = 64 << 20
+    /// What a message costs besides its packet.
+    private static let overheadBytes = 256
+    private static let acknowledgementsMax = 65_535
+    /// The limit on a packet other than PUBLISH.
+    private static let responseBytesMax = 1 << 20
+
+    let version: ProtocolVersion
+    var dropsWhenFull = false
+    var pingsPending = 0
+    private(set) var connack: ConnackPacket?
+    private(set) var disconnect: ReasonCode?
+    var suback: SubackPacket?
+    private var acknowledgements: [(packetID: UInt16, code: ReasonCode)] = []
+    private var messages: [(packetID: UInt16, message: SinkMessage)] = []
+    private var messageBytes = 0
+    private var dropped = 0
+    /// The packet IDs of the messages that were taken, and not yet acknowledged.
+    private var taken: [UInt16] = []
+
+    init(version: ProtocolVersion) { self.version = version }
+
+    var isFull: Bool { messageBytes >= Self.bytesFull }
+    var hasMessages: Bool { !messages.isEmpty }
+
+    mutating func takeAcknowledgements() -> [(packetID: UInt16, code: ReasonCode)] {
+        defer { acknowledgements = [] }
+        return acknowledgements
+    }
+
+    mutating func takeMessages() -> (messages: [SinkMessage], dropped: Int) {
+        defer { (messages, messageBytes, dropped) = ([], 0, 0) }
+        for entry in messages where entry.packetID != 0 { taken.append(entry.packetID) }
+        return (messages.map(\.message), dropped)
+    }
+
+    mutating func takeUnacknowledged() -> [UInt16] {
+        defer { taken = [] }
+        return taken
+    }
+
+    /// Returns the number of bytes consumed. An error says what the broker did.
+    mutating func read(_ bytes: RawSpan, time: WallTime) throws(ConnectorFailure) -> Int {
+        var offset = 0
+        while offset < bytes.byteCount {
+            let type = bytes.unsafeLoad(fromByteOffset: offset, as: UInt8.self) >> 4
+            guard connack != nil || type == PacketType.connack.rawValue else {
+                throw ConnectorFailure(
+                    .configuration, "does not speak MQTT; check mqtt.address and tls")
+            }
+            let limit = type == PacketType.publish.rawValue ? Int.max : Self.responseBytesMax
+            do throws(DecodeFault) {
+                switch FixedHeader.decode(bytes, offset: offset, maximumPacketSize: limit) {
+                case .needMore: return offset
+                case .fault(let fault): throw fault
+                case .frame(let header):
+                    try take(header, bytes, time: time)
+                    offset += header.totalSize
+                }
+            } catch {
+                throw ConnectorFailure(.temporary, "sent an invalid packet: \(error.what)")
+            }
+            try checkState()
+        }
+        return offset
+    }
+
+    private func checkState() throws(ConnectorFailure) {
+        if let disconnect {
+            throw ConnectorFailure(.temporary, "disconnected the bridge: \(disconnect.explanation)")
+        }
+        guard messageBytes <= Self.bytesMax || messages.count == 1 || !dropsWhenFull,
+            acknowledgements.count <= Self.acknowledgementsMax
+        else { throw ConnectorFailure(.temporary, "sent more than the bridge can hold") }
+    }
+
+    private mutating func take(_ header: FixedHeader, _ bytes: RawSpan, time: WallTime)
+        throws(DecodeFault)
+    {
+        var options = DecodeOptions.client(version)
+        options.userPropertiesMax = .max
+        if header.type == .puback, header.body.count >= 2 { return takePuback(header.body, bytes) }
+        if header.type == .connack, version == .v5, header.body.count == 2 {
+            // This is the form of MQTT 3.1.1.
+            connack = ConnackPacket(sessionPresent: false, reasonCode: .unsupportedProtocolVersion)
+            return
+        }
+        switch try Packet.decode(header, bytes, options) {
+        case .connack(let packet): connack = connack ?? packet
+        case .suback(let packet): suback = packet
+        case .pingresp: pingsPending = max(pingsPending - 1, 0)
+        case .disconnect(let packet): disconnect = packet.reasonCode
+        case .publish(let packet):
+            if packet.qos == .atMostOnce, isFull, dropsWhenFull { return dropped += 1 }
+            messages.append((packet.packetID, Self.message(packet, bytes, time: time)))
+            messageBytes += header.totalSize + Self.overheadBytes
+        case .acknowledgement, .unsuback, .auth, .connect, .subscribe, .unsubscribe, .pingreq: break
+        }
+    }
+
+    /// Accepts any reason code, because mosquitto sends 0x95, which PUBACK does not allow.
+    private mutating func takePuback(_ body: ByteRange, _ bytes: RawSpan) {
+        let start = Int(body.offset)
+        let id = bytes.unsafeLoadUnaligned(fromByteOffset: start, as: UInt16.self).bigEndian
+        let code = body.count > 2 ? bytes.unsafeLoad(fromByteOffset: start + 2, as: UInt8.self) : 0
+        acknowledgements.append((id, ReasonCode(rawValue: code) ?? .unspecifiedError))
+    }
+
+    private static func message(_ packet: PublishPacket, _ bytes: RawSpan, time: WallTime)
+        -> SinkMessage
+    {
+        var message = SinkMessage(
+            topic: bytes.array(packet.topic), payload: bytes.array(packet.payload))
+        if packet.forwardedSize > 0 {
+            var writer = ByteWriter()
+            packet.writeForwarded(bytes, into: &writer)
+            message.properties = writer.array
+        }
+        (message.qos, message.retain) = (packet.qos, packet.retain)
+        (message.expiry, message.time) = (packet.messageExpiry, time)
+        return message
+    }
+}
+
+extension ReasonCode {
+    /// Such as `not authorized (0x87)`.
+    var explanation: String {
+        let words = "\(self)".map { $0.isUppercase ? " " + $0.lowercased() : String($0) }.joined()
+        return "\(words) (0x\(String(rawValue, radix: 16, uppercase: true)))"
+    }
+}

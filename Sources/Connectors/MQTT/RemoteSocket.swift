@@ -1,0 +1,141 @@
+import Base
+import EventLoops
+import MQTT
+import Sinks
+
+/// One TCP or TLS connection to a broker, on an event loop of its own. The loop runs only during
+/// `turn`, on the connector's thread. The owner must call `close`.
+final class RemoteSocket: LoopHandler {
+    private static let packetBytesMax = (256 << 20) + FixedHeader.sizeMax
+
+    private let loop: EventLoop
+    private var id = ConnectionID.none
+    private var isShutDown = false
+    private let peer: RemoteAddress
+    private(set) var isConnected = false
+    /// Why the connection has ended.
+    private(set) var failure: ConnectorFailure?
+    /// Whether it was the broker that ended it.
+    private(set) var wasClosedByPeer = false
+    private(set) var lastInput = Deadline.now
+    private(set) var lastOutput = Deadline.now
+    var input: RemoteInput
+
+    init(
+        to peer: RemoteAddress, at address: IPAddress, _ options: ConnectOptions,
+        version: ProtocolVersion
+    ) throws(ConnectorFailure) {
+        var limits = LoopOptions(poller: .epoll)
+        limits.connectionsMax = 1
+        limits.inputLimit = Self.packetBytesMax
+        do throws(LoopError) {
+            loop = try EventLoop(
+                worker: WorkerIndex(0), fabric: MailFabric(workers: 1, ringCapacity: 2),
+                options: limits, poller: .epoll, listeners: [])
+        } catch {
+            throw ConnectorFailure(.temporary, error.description)
+        }
+        self.peer = peer
+        input = RemoteInput(version: version)
+        loop.attach(self)
+        switch loop.connect(to: .ip(PeerAddress(address, port: peer.port)), options) {
+        case .started(let id): self.id = id
+        case .failed(let cause): connectFailed(.none, cause)
+        }
+    }
+
+    var descriptor: Int32? { nil }
+
+    /// Queues packets for the next turn.
+    func write(_ encode: (inout ByteWriter) -> Void) {
+        var writer = ByteWriter(capacity: 1_024)
+        encode(&writer)
+        guard !writer.isEmpty else { return }
+        loop.append(id, writer.bytes)
+        lastOutput = Deadline.now
+    }
+
+    /// Writes and reads. Unless a response is needed, it does not read while `input` is full.
+    func turn(waiting: Duration, needsResponse: Bool = false) {
+        var waiting = waiting
+        repeat {
+            input.dropsWhenFull = needsResponse
+            if input.isFull, !needsResponse {
+                loop.pauseReading(id)
+                // The broker is not silent. It is not being read.
+                lastInput = Deadline.now
+            } else if isConnected {
+                loop.resumeReading(id)
+            }
+            loop.turn(waitingAtMost: waiting)
+            waiting = .zero
+        } while !loop.isIdle && !needsResponse && !input.hasMessages && failure == nil
+    }
+
+    func wait(_ deadline: Deadline, until isDone: () -> Bool) throws(ConnectorFailure) {
+        while !isDone() {
+            if let failure { throw failure }
+            turn(waiting: .milliseconds(try deadline.slice()), needsResponse: true)
+        }
+    }
+
+    /// Returns once the broker has read everything that was written before.
+    func ping(_ deadline: Deadline) throws(ConnectorFailure) {
+        startPing()
+        try wait(deadline) { input.pingsPending == 0 }
+    }
+
+    func startPing() {
+        input.pingsPending += 1
+        write(PingEncoding.pingreq)
+    }
+
+    func close() {
+        guard !isShutDown else { return }
+        isShutDown = true
+        if input.connack?.reasonCode == .success, failure == nil {
+            let packet = DisconnectPacket(reasonCode: .normalDisconnection)
+            write { _ = packet.encode(input.version, limit: .max, into: &$0) }
+        }
+        loop.shutDown()
+    }
+
+    // MARK: The loop's events
+
+    func connected(_ connection: ConnectionID) { isConnected = true }
+
+    func connectFailed(_ connection: ConnectionID, _ cause: ConnectFailure) {
+        let reason = "cannot connect to \(peer): \(cause)"
+        guard case .handshake = cause else { return failure = ConnectorFailure(.temporary, reason) }
+        failure = ConnectorFailure(.configuration, reason + "; check mqtt.tls")
+    }
+
+    func received(_ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer) -> Int {
+        guard failure == nil else { return bytes.count }
+        lastInput = Deadline.now
+        let readOnly = UnsafeRawBufferPointer(bytes)
+        do {
+            return try input.read(RawSpan(_unsafeBytes: readOnly), time: loop.wallTime)
+        } catch {
+            failure = ConnectorFailure(error.kind, "\(peer) \(error)")
+            wasClosedByPeer = input.disconnect != nil
+            return bytes.count
+        }
+    }
+
+    func closed(_ connection: ConnectionID, reason: CloseReason) {
+        guard failure == nil else { return }
+        wasClosedByPeer = reason != .closedByUs
+        let detail = if case .handshakeFailed(let text) = reason { " (TLS: \(text))" } else { "" }
+        failure = ConnectorFailure(.temporary, "\(peer) closed the connection" + detail)
+    }
+
+    func started(_ loop: EventLoop) {}
+    func accepted(_ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress)
+    {}
+    func outputDrained(_ connection: ConnectionID) {}
+    func fired(_ token: UInt64) {}
+    func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {}
+    func turnEnding() {}
+    func draining() {}
+}

@@ -1,0 +1,166 @@
+import Base
+import CPostgres
+import Glibc
+import Sinks
+
+/// One connection of libpq in pipeline mode: commands are queued, and `finish` sends them and reads
+/// their results. It cannot be used after a call has thrown. Confined to the connector's thread.
+final class PostgresConnection {
+    /// The command that the server refused. It has skipped the later ones.
+    struct Refusal {
+        let command: Int
+        let failure: ConnectorFailure
+    }
+
+    /// By the start of the SQLSTATE: bad data, a violated constraint or check option, a value
+    /// beyond a limit, and an exception that a trigger raised.
+    private static let messageStates = ["21", "22", "23", "44", "54", "P0"]
+    private static let configurationStates = ["0A", "28", "3D", "3F", "42"]
+    /// libpq gives no SQLSTATE for a failed login.
+    private static let loginProblems = [
+        "password", "authentication", "pg_hba", "does not exist", "permission", "certificate",
+        "support SSL", "private key",
+    ]
+
+    private let call: apus_postgres
+    private let handle: OpaquePointer?
+    private let peer: RemoteAddress
+    private let deadline: Deadline
+    private var hasQueuedAll = true
+    /// The parameters of one command, kept to save allocations.
+    private var values = ByteWriter()
+    private var starts: [UnsafePointer<CChar>?] = []
+    private var lengths: [Int32] = []
+
+    init(
+        _ call: apus_postgres, login: String, peer: RemoteAddress, _ deadline: Deadline
+    ) throws(ConnectorFailure) {
+        self.call = call
+        self.peer = peer
+        self.deadline = deadline
+        handle = call.connectStart(login)
+        _ = call.setNoticeProcessor(handle, { _, _ in }, nil)
+        var step = PGRES_POLLING_WRITING
+        while step != PGRES_POLLING_OK {
+            guard step != PGRES_POLLING_FAILED, call.status(handle) != CONNECTION_BAD else {
+                let reason = lastError.reason
+                let isLogin = Self.loginProblems.contains { reason.contains($0) }
+                throw ConnectorFailure(isLogin ? .configuration : .temporary, reason)
+            }
+            try wait(for: step == PGRES_POLLING_READING ? POLLIN : POLLOUT, deadline)
+            step = call.connectPoll(handle)
+        }
+        guard call.setnonblocking(handle, 1) == 0, call.enterPipelineMode(handle) == 1 else {
+            throw lastError
+        }
+    }
+
+    deinit { call.finish(handle) }
+
+    /// Notices a connection that the server has closed.
+    func check() throws(ConnectorFailure) {
+        guard call.consumeInput(handle) == 1 else { throw lastError }
+    }
+
+    /// Queues a command. It replaces the prepared statement.
+    func queue(_ command: String, _ parameters: [String] = []) {
+        bind(parameters.map { Array($0.utf8) })
+        note(call.sendQueryParams(handle, command, Int32(starts.count), nil, starts, nil, nil, 0))
+    }
+
+    /// Queues two commands. The result of the second has the types of the parameters.
+    func prepare(_ statement: String) {
+        note(call.sendPrepare(handle, "", statement, 0, nil))
+        note(call.sendDescribePrepared(handle, ""))
+    }
+
+    /// Queues the prepared statement. `formats` has 1 for a binary parameter, and 0 for text.
+    func execute(_ row: [[UInt8]?], formats: [Int32]) {
+        bind(row)
+        note(call.sendQueryPrepared(handle, "", Int32(starts.count), starts, lengths, formats, 0))
+    }
+
+    /// Passes the result of each successful command to `body`.
+    func finish(_ body: (OpaquePointer) -> Void = { _ in }) throws(ConnectorFailure) -> Refusal? {
+        guard hasQueuedAll, call.pipelineSync(handle) == 1 else { throw lastError }
+        var refusal: Refusal?
+        var command = 0
+        while true {
+            do {
+                try awaitResult()
+            } catch {
+                // A server that shuts down says why before it closes the connection.
+                throw ConnectorFailure(.temporary, (refusal?.failure ?? error).reason)
+            }
+            // Null separates the commands.
+            guard let result = call.getResult(handle) else { continue }
+            defer { call.clear(result) }
+            switch call.resultStatus(result) {
+            case PGRES_PIPELINE_SYNC: return refusal
+            case PGRES_COMMAND_OK, PGRES_TUPLES_OK: body(result)
+            case PGRES_PIPELINE_ABORTED: break
+            case PGRES_FATAL_ERROR:
+                refusal = refusal ?? Refusal(command: command, failure: failure(result))
+            default:
+                throw ConnectorFailure(.configuration, "postgres.statement cannot run in a batch")
+            }
+            command += 1
+        }
+    }
+
+    private var lastError: ConnectorFailure {
+        ConnectorFailure(
+            .temporary, "PostgreSQL at \(peer): \(String(nullable: call.errorMessage(handle)))")
+    }
+
+    private func note(_ status: Int32) { if status != 1 { hasQueuedAll = false } }
+
+    private func bind(_ row: [[UInt8]?]) {
+        values.removeAll()
+        starts.removeAll(keepingCapacity: true)
+        lengths.removeAll(keepingCapacity: true)
+        for case let value? in row {
+            values.append(value)
+            values.append(0 as UInt8)
+        }
+        var next = values.bytes.baseAddress?.assumingMemoryBound(to: CChar.self)
+        for value in row {
+            starts.append(value == nil ? nil : next)
+            lengths.append(Int32(clamping: value?.count ?? 0))
+            if let value { next = next?.advanced(by: value.count + 1) }
+        }
+    }
+
+    private func awaitResult() throws(ConnectorFailure) {
+        guard call.status(handle) == CONNECTION_OK else { throw lastError }
+        guard call.isBusy(handle) == 1 else { return }
+        let deadline = deadline.renewed
+        while true {
+            // Flushing also reads, and so can complete the result.
+            let unsent = call.flush(handle)
+            guard unsent >= 0 else { throw lastError }
+            try check()
+            guard call.isBusy(handle) == 1 else { return }
+            try wait(for: unsent > 0 ? POLLIN | POLLOUT : POLLIN, deadline, once: true)
+        }
+    }
+
+    /// With `once`, it returns after one slice, because TLS may hold input that `poll` cannot see.
+    private func wait(for events: Int32, _ deadline: Deadline, once: Bool = false)
+        throws(ConnectorFailure)
+    {
+        var request = pollfd(fd: call.socket(handle), events: Int16(events), revents: 0)
+        while poll(&request, 1, try deadline.slice()) <= 0, !once {}
+    }
+
+    private func failure(_ result: OpaquePointer) -> ConnectorFailure {
+        let state = String(nullable: call.resultErrorField(result, Int32(UInt8(ascii: "C"))))
+        let text = String(nullable: call.resultErrorField(result, Int32(UInt8(ascii: "M"))))
+        guard !state.isEmpty else { return lastError }
+        let reason = "PostgreSQL at \(peer) reports SQLSTATE \(state): \(text)"
+        let group = String(state.prefix(2))
+        if Self.messageStates.contains(group) { return ConnectorFailure(.message, reason) }
+        return ConnectorFailure(
+            Self.configurationStates.contains(group) ? .configuration : .temporary, reason)
+    }
+}

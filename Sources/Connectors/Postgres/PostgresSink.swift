@@ -1,0 +1,185 @@
+import Base
+import CPostgres
+import Sinks
+
+/// Writes each batch in one transaction, with two round trips:
+///
+/// ```
+///  BEGIN, lock and read the progress row, prepare the statement
+///  the statement for each message, update the progress row, COMMIT
+/// ```
+/// Nothing outlives the transaction, so a connection pool or a changed table does no harm. If the
+/// server refuses a row, the rows before it are committed without it.
+final class PostgresSink: SinkConnector {
+    private static let byteaType: Oid = 17
+    /// A transaction of this size takes no further row.
+    private static let transactionBytesMax = 16 << 20
+    private static let rowLimits = 16...16_384
+
+    private let destination: PostgresDestination
+    private let name: String
+    private let context: ConnectorContext
+    private let call: apus_postgres
+    private var connection: PostgresConnection?
+    /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
+    private var rowsMax = rowLimits.upperBound
+
+    init(_ destination: PostgresDestination, name: String, _ context: ConnectorContext)
+        throws(ConnectorFailure)
+    {
+        var table = apus_postgres()
+        let path = context.postgresLibrary.isEmpty ? "libpq.so.5" : context.postgresLibrary
+        if let error = apus_postgres_load(path, &table) {
+            throw ConnectorFailure(
+                .configuration,
+                "cannot load libpq 14 or newer (\(String(cString: error))); install the package "
+                    + "libpq5, or set sinks.postgresLibrary")
+        }
+        call = table
+        self.destination = destination
+        self.name = context.remoteName(name)
+        self.context = context
+        _ = try PostgresLogin(destination, application: name, context.secrets, call)
+    }
+
+    func close() { connection = nil }
+
+    func maintain() throws(ConnectorFailure) {
+        do {
+            if let connection { return try connection.check() }
+            // Reports a missing table or column before the first message.
+            let connection = try open()
+            _ = try begin(connection, queue: nil)
+            try rollBack(connection)
+        } catch {
+            close()
+            throw error
+        }
+    }
+
+    func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
+        do {
+            return try write(batch.prefix(rowsMax), to: open())
+        } catch {
+            if error.kind != .message { close() }
+            return SendResult(handled: 0, failure: error)
+        }
+    }
+
+    private func open() throws(ConnectorFailure) -> PostgresConnection {
+        if let connection { return connection }
+        let peer = destination.address
+        let login = try PostgresLogin(destination, application: name, context.secrets, call)
+        let deadline = Deadline(
+            destination.timeout, for: "PostgreSQL at \(peer)", context.cancellation)
+        let opened = try deadline.connect(to: peer.host) { address throws(ConnectorFailure) in
+            try PostgresConnection(
+                call, login: login.text(at: address), peer: peer, deadline.renewed)
+        }
+        connection = opened
+        return opened
+    }
+
+    private func write(
+        _ batch: ArraySlice<SinkMessage>, to connection: PostgresConnection, isRetry: Bool = false
+    ) throws(ConnectorFailure) -> SendResult {
+        guard let first = batch.first?.id else { return SendResult(handled: 0) }
+        let queue = "\(name)-\(first.incarnation)-\(first.partition)"
+        let (formats, stored) = try begin(connection, queue: queue)
+        var rejections: [SendResult.Rejection] = []
+        var offsets: [Int] = []
+        var (handled, bytes, last) = (0, 0, stored)
+        for message in batch {
+            guard bytes < Self.transactionBytesMax, message.id.incarnation == first.incarnation
+            else { break }
+            defer { handled += 1 }
+            do {
+                let row = try row(for: message, formats: formats)
+                guard message.id.sequence > stored else { continue }
+                connection.execute(row, formats: formats)
+                offsets.append(handled)
+                bytes += row.reduce(0) { $0 + ($1?.count ?? 0) }
+                last = max(last, Int64(clamping: message.id.sequence))
+            } catch {
+                rejections.append(.init(offset: handled, reason: error.reason))
+            }
+        }
+        if let table = destination.progressTable {
+            connection.queue(
+                "UPDATE \(table) SET sequence = $2 WHERE queue = $1", [queue, "\(last)"])
+        }
+        connection.queue("COMMIT")
+        guard let refusal = try connection.finish() else {
+            rowsMax = min(rowsMax * 2, Self.rowLimits.upperBound)
+            return SendResult(handled: handled, rejections: rejections)
+        }
+        try rollBack(connection)
+        // A deferred constraint fails at COMMIT, and the caller then finds the row by halving.
+        guard refusal.failure.kind == .message, refusal.command < offsets.count, !isRetry else {
+            throw refusal.failure
+        }
+        let offset = offsets[refusal.command]
+        rowsMax = max(offset, Self.rowLimits.lowerBound)
+        let before = try write(batch.prefix(offset), to: connection, isRetry: true)
+        guard before.handled == offset else { return before }
+        return SendResult(
+            handled: offset + 1,
+            rejections: before.rejections + [.init(offset: offset, reason: refusal.failure.reason)])
+    }
+
+    /// Returns the format of each parameter, and the last sequence number in the table, or -1.
+    private func begin(
+        _ connection: PostgresConnection, queue: String?
+    ) throws(ConnectorFailure) -> (formats: [Int32], stored: Int64) {
+        // An owner that has vanished or given up must not keep its locks.
+        let milliseconds = destination.timeout.nanoseconds / 1_000_000
+        connection.queue("BEGIN")
+        connection.queue("SET LOCAL idle_in_transaction_session_timeout = \(milliseconds)")
+        connection.queue("SET LOCAL statement_timeout = \(milliseconds)")
+        if let table = destination.progressTable, let queue {
+            connection.queue(
+                "INSERT INTO \(table) AS p (queue, sequence) VALUES ($1, -1) ON CONFLICT (queue) "
+                    + "DO UPDATE SET sequence = p.sequence RETURNING sequence", [queue])
+        }
+        connection.prepare(destination.statement.text)
+        var (formats, stored): ([Int32], Int64) = ([], -1)
+        let refusal = try connection.finish { result in
+            if call.ntuples(result) == 1 {
+                stored = Int64(String(nullable: call.getvalue(result, 0, 0))) ?? -1
+            }
+            formats = (0..<call.nparams(result)).map {
+                call.paramtype(result, $0) == Self.byteaType ? 1 : 0
+            }
+        }
+        if let failure = refusal?.failure {
+            // No message has been sent, so none is at fault.
+            throw failure.kind == .message
+                ? ConnectorFailure(.configuration, failure.reason) : failure
+        }
+        guard formats.count == destination.statement.parameterCount else {
+            throw ConnectorFailure(
+                .configuration, "postgres.statement has a placeholder in quotes, or a $1 of its own"
+            )
+        }
+        return (formats, stored)
+    }
+
+    private func rollBack(_ connection: PostgresConnection) throws(ConnectorFailure) {
+        connection.queue("ROLLBACK")
+        if let refusal = try connection.finish() {
+            throw ConnectorFailure(.temporary, refusal.failure.reason)
+        }
+    }
+
+    /// libpq would cut a text parameter at its first zero byte.
+    private func row(for message: SinkMessage, formats: [Int32]) throws(TemplateError) -> [[UInt8]?]
+    {
+        let row = try destination.statement.values(for: message)
+        for index in row.indices
+        where formats[index] == 0 && row[index]?.withUnsafeBytes(\.isText) == false {
+            throw TemplateError(
+                "parameter $\(index + 1) is not text; binary data needs a bytea column")
+        }
+        return row
+    }
+}
