@@ -60,7 +60,7 @@ Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Depends: ${libraries#shlibs:Depends=}, adduser, init-system-helpers (>= 1.54)
-Recommends: ca-certificates
+Recommends: ca-certificates, libpq5 (>= 14), librdkafka1
 Suggests: mosquitto-clients
 Section: net
 Priority: optional

@@ -5,6 +5,7 @@
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
+#   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
@@ -46,12 +47,19 @@ else
     need_header jemalloc/jemalloc.h libjemalloc-dev
     need_header curl/curl.h libcurl4-openssl-dev
     need_header yaml.h libyaml-dev
+    need_header librdkafka/rdkafka.h librdkafka-dev
+    have_header libpq-fe.h || need_header postgresql/libpq-fe.h libpq-dev
     need_command strip binutils
     need_command mosquitto_pub mosquitto-clients
     need_command python3 python3
 fi
 
-if [ "${1:-}" = "--mosquitto" ]; then
+if [ "${1:-}" = "--connectors" ]; then
+    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need_command initdb postgresql
+    need_command kcat kcat
+fi
+
+if [ "${1:-}" = "--mosquitto" ] || [ "${1:-}" = "--connectors" ]; then
     PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
 fi
 

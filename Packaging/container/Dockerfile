@@ -17,7 +17,7 @@ FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         ca-certificates libargon2-1 libcrypt1 libcurl4 libjemalloc2 librocksdb7.8 libssl3 \
-        liburing2 libyaml-0-2 \
+        liburing2 libyaml-0-2 libpq5 librdkafka1 \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 apus \
     && useradd --uid 10001 --gid apus --home-dir /var/lib/apus --shell /usr/sbin/nologin apus \

@@ -34,6 +34,8 @@ secrets:
   apiKeys: ""
   # Entries `tls.crt` and `tls.key`. Enables MQTT over TLS on port 8883.
   tls: ""
+  # Any entries. They are the files that sinks and sources name, such as `passwordFile`.
+  sinks: ""
 
 # The content of the access rule file (authorisation.file). Without it, all topics are allowed.
 rules: ""

@@ -57,6 +57,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if .Values.secrets.passwords }}
 {{- $_ := set $config "authentication" (dict "order" (list "password") "passwordFile" "/etc/apus/passwords") }}
 {{- end }}
+{{- if .Values.secrets.sinks }}
+{{- $_ := set $config "sinks" (dict "secretsDirectory" "/etc/apus-sinks") }}
+{{- end }}
 {{- if .Values.rules }}
 {{- $_ := set $config "authorisation" (dict "file" "/etc/apus/rules") }}
 {{- end }}

@@ -123,6 +123,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/apus}
             - {name: config, mountPath: /etc/apus, readOnly: true}
+            {{- if .Values.secrets.sinks }}
+            - {name: sink-secrets, mountPath: /etc/apus-sinks, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
@@ -145,6 +148,11 @@ spec:
                   name: {{ quote . }}
                   items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
               {{- end }}
+        {{- with .Values.secrets.sinks }}
+        # A folder of its own, because a sink can send any file in it.
+        - name: sink-secrets
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}

@@ -1,0 +1,87 @@
+import Base
+import Policy
+import Sinks
+import Testing
+
+@Suite struct TemplateTests {
+    private static let payload = #"""
+        {"n": 9007199254740993, "s": "a\"\\\ud83d\ude00", "up": "..", "nl": "a\r\nb",
+        "l": [1.50, {"x y": null}], "t": true}
+        """#
+
+    private func message(_ payload: [UInt8] = Array(payload.utf8)) -> SinkMessage {
+        var message = SinkMessage(topic: Array("d/a b,c/7".utf8), payload: payload)
+        message.time = WallTime(milliseconds: 1_709_251_199_007)
+        message.id.sequence = 5
+        message.appendUserProperty(name: Array("k".utf8), value: Array("v/w".utf8))
+        return message
+    }
+
+    /// Nil for a dead letter.
+    private func render(_ template: String, as place: String) throws -> String? {
+        if place == "topic" {
+            var fields = MessageFields(message())
+            let parsed = try Template.topic(template)
+            return (try? parsed.render(&fields)).map { String(decoding: $0, as: UTF8.self) }
+        }
+        let url = "http://h/" + (place == "url" ? template : "")
+        let more = [
+            "body": #","body":\#(template.quotedForJSON)"#,
+            "header": #","headers":{"X":"\#(template)"}"#,
+        ]
+        let json = #"{"topics": "d", "http": {"url": \#(url.quotedForJSON)\#(more[place] ?? "")}}"#
+        guard
+            case .http(let http) = try SinkDefinition(name: "s", json: Array(json.utf8)).destination
+        else { return nil }
+        var batch = HTTPBatch(http)
+        guard (try? batch.add(message())) == true else { return nil }
+        return place == "url" ? batch.url : String(decoding: batch.finish(), as: UTF8.self)
+    }
+
+    private static let renderings: [(String, String, String?)] = [
+        ("body", #"{"a":${payload.s},"b":"<${payload.s}>"}"#, #"[{"a":"a\"\\😀","b":"<a\"\\😀>"}]"#),
+        ("body", "[${payload.n},${payload.l[0]},${topic[2]}]", #"[[9007199254740993,1.50,"7"]]"#),
+        ("body", "[${payload.l[1]['x y'] ?? 0},${payload.z ?? null}]", "[[0,null]]"),
+        ("body", #"[${time},${id},"$${x}"]"#, #"[["2024-02-29T23:59:59.007Z","0-0-5","${x}"]]"#),
+        ("body", "[${payload.z}]", nil),
+        (
+            "body", "m,t=${topic[1]} v=${topic[2]}i ${time}",
+            "m,t=a\\ b\\,c v=7i 1709251199007000005\n"
+        ),
+        ("body", #"m s="x ${payload.s}",b=${payload.t}"#, #"m s="x a\"\\😀",b=true\#n"#),
+        ("body", "m v=${topic[1]}", nil), ("body", "m,t=${payload.s} v=1", nil),
+        ("body", #"m s="${payload.nl}""#, nil), ("body", "${payload}", nil),
+        ("url", "${topic}?q=${payload.nl}", "http://h/d%2Fa%20b%2Cc%2F7?q=a%0D%0Ab"),
+        ("url", "${payload.up}/x", nil), ("header", "${payload.nl}", nil),
+        ("topic", "x/${topic[1:]}", "x/a b,c/7"), ("topic", "x/${property.k}", nil),
+    ]
+
+    @Test("a value stays data at its place, or is refused", arguments: renderings)
+    func escaping(place: String, template: String, expected: String?) throws {
+        #expect(try render(template, as: place) == expected)
+    }
+
+    private static let conditions: [(String, Bool)] = [
+        ("payload.n > 9007199254740992", true), ("payload.l[0] == 1.5 AND topic[2] < 10", true),
+        ("payload.z != 1", false), ("not exists payload.z", true), ("payload.s > 1", false),
+        ("qos == 1 or qos == 2 and retain == true", true), ("property.k in ('u', 'v/w')", true),
+        ("(qos == 1 or qos == 2) and retain == true", false), ("topic matches 'd/+/7'", true),
+        ("payload contains 'x y'", true), ("payload.l[1]['x y'] == null", true),
+    ]
+
+    @Test("a condition compares fields by their type", arguments: conditions)
+    func condition(text: String, expected: Bool) throws {
+        #expect(try Condition(text).matches(message()) == expected)
+    }
+
+    @Test("a payload that is cut off or nested too deeply has no fields")
+    func damagedJSON() throws {
+        let condition = try Condition("exists payload.n or exists payload[0]")
+        let whole = Array(Self.payload.utf8)
+        let deep = Array(
+            (String(repeating: "[", count: 9_999) + String(repeating: "]", count: 9_999)).utf8)
+        for payload in whole.indices.map({ Array(whole[..<$0]) }) + [deep, whole + [0]] {
+            #expect(!condition.matches(message(payload)))
+        }
+    }
+}
