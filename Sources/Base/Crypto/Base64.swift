@@ -6,21 +6,21 @@ package enum Base64 {
 
     /// Encodes `bytes` as groups of four characters.
     package static func encode(_ bytes: [UInt8]) -> [UInt8] {
-        var text: [UInt8] = []
-        text.reserveCapacity((bytes.count + 2) / 3 * 4)
-        var index = 0
-        while index < bytes.count {
-            let group = bytes[index..<min(index + 3, bytes.count)]
-            var bits: UInt32 = 0
-            for byte in group { bits = bits << 8 | UInt32(byte) }
-            bits <<= UInt32(3 - group.count) * 8
-            for position in 0..<4 {
-                let value = Int(bits >> UInt32(18 - 6 * position)) & 63
-                text.append(position <= group.count ? alphabet[value] : padding)
+        let (alphabet, size) = (alphabet, (bytes.count + 2) / 3 * 4)
+        return [UInt8](unsafeUninitializedCapacity: size) { text, count in
+            for group in 0..<size / 4 {
+                let (from, to) = (group * 3, group * 4)
+                let left = bytes.count - from
+                var bits = Int(bytes[from]) << 16
+                if left > 1 { bits |= Int(bytes[from + 1]) << 8 }
+                if left > 2 { bits |= Int(bytes[from + 2]) }
+                text[to] = alphabet[bits >> 18]
+                text[to + 1] = alphabet[bits >> 12 & 63]
+                text[to + 2] = left > 1 ? alphabet[bits >> 6 & 63] : padding
+                text[to + 3] = left > 2 ? alphabet[bits & 63] : padding
             }
-            index += 3
+            count = size
         }
-        return text
     }
 
     /// Decodes `text`. Returns nil for an invalid character, length or padding. Also returns nil if

@@ -61,7 +61,8 @@ final class HTTPSink: SinkConnector {
         let start = "\(destination.origin) responded with status \(response.status)"
         switch response.status {
         case 200..<300: return
-        case 400, 413, 422: throw ConnectorFailure(.message, start + client.excerpt(of: response))
+        case 400, 409, 413, 422:
+            throw ConnectorFailure(.message, start + client.excerpt(of: response))
         // Otherwise a publisher could block the sink by choosing a topic.
         case 404 where destination.hasVaryingTarget, 414 where destination.hasVaryingTarget,
             431 where destination.hasVaryingTarget:
@@ -72,7 +73,7 @@ final class HTTPSink: SinkConnector {
         case 401, 403:
             throw ConnectorFailure(
                 .configuration, start + "; check http.tokenFile, basicAuthFile or headersFile")
-        case 408, 409, 423, 425, 429, 500...:
+        case 408, 423, 425, 429, 500...:
             let seconds = min(response.retryAfterSeconds, Self.retryAfterSecondsMax)
             throw ConnectorFailure(
                 .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil)

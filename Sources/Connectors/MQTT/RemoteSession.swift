@@ -154,7 +154,8 @@ final class RemoteSession {
         for start in stride(from: 0, to: filters.count, by: Self.filtersPerSubscribe) {
             let part = filters[start...].prefix(Self.filtersPerSubscribe)
             let request = SubscribeRequest(
-                packetID: .max, entries: part.map { .init(filter: $0, options: options) })
+                packetID: .max - UInt16(start),
+                entries: part.map { .init(filter: $0, options: options) })
             socket.input.suback = nil
             socket.write { request.encode(socket.input.version, into: &$0) }
             // A resumed session's backlog comes before SUBACK, and may exceed what can be held.
