@@ -379,7 +379,7 @@ struct RangeClientTests {
     func withoutTimeout() {
         final class EvenTokens: CommandSplitter {
             func cut(_: RawSpan, token: UInt64?, into: [KeyBounds]) -> [SplitCommand]? { nil }
-            func waitsWithoutTimeout(_ token: UInt64) -> Bool { token % 2 == 0 }
+            func timeout(of token: UInt64) -> CommandTimeout { token % 2 == 0 ? .never : .own }
         }
         let isolated = IsolatedClient()
         let splitter = EvenTokens()
@@ -403,6 +403,29 @@ struct RangeClientTests {
         isolated.respond(2, .applied)
         isolated.respond(3, .applied)
         #expect(isolated.taken() == ["1 done", "4 done", "6 done"])
+    }
+
+    @Test("publishes time out together with an earlier one, and other commands do not")
+    func sharedTimeout() {
+        final class EvenTokens: CommandSplitter {
+            func cut(_: RawSpan, token: UInt64?, into: [KeyBounds]) -> [SplitCommand]? { nil }
+            func timeout(of token: UInt64) -> CommandTimeout { token % 2 == 0 ? .shared : .own }
+        }
+        let isolated = IsolatedClient()
+        let splitter = EvenTokens()
+        defer { withExtendedLifetime(splitter) {} }
+        isolated.client.splitter = splitter
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .busy)
+        #expect(isolated.propose(2) == nil)
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax / 2
+        for token in [3, 4] as [UInt64] { #expect(isolated.propose(token) == nil) }
+        for expired in [["2 unavailable", "4 unavailable"], ["3 unavailable"]] {
+            isolated.now = isolated.now + RangeLimits.unproposedTimeMax / 2
+            isolated.tick()
+            #expect(isolated.taken() == expired)
+        }
     }
 
     @Test("the queue for a range is limited in commands and in bytes")

@@ -7,7 +7,8 @@ import Base
 /// ```
 ///    0 version            u8 = 1
 ///    1 headerSize         u8 >= 40; readers skip unknown fields after byte 48
-///    2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry; others 0, ignored when read
+///    2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry, 4 retained will;
+///                         others 0, ignored when read
 ///    3 reserved           u8 = 0
 ///    4 expirySeconds      u32, from publishedAt; 0xFFFFFFFF without expiry
 ///    8 publishedAt        u64, milliseconds of wall time since 1970
@@ -56,6 +57,30 @@ package enum MessageRecord {
             return
         }
         record.storeBytes(of: version.bigEndian, toByteOffset: 40, as: UInt64.self)
+    }
+
+    /// Marks a will that is about to be retained. The record must not be shared yet.
+    package static func markAsWill(_ record: UnsafeMutableRawBufferPointer) { record[2] |= 16 }
+
+    /// Reads from the header who published a message, and when. Nil if there is no whole header.
+    package static func origin(
+        of record: RawSpan
+    ) -> (publisherHash: UInt64, publishedAt: WallTime, isWill: Bool)? {
+        guard record.byteCount >= headerSize else { return nil }
+        let time = record.unsafeLoadUnaligned(fromByteOffset: 8, as: UInt64.self)
+        let publisher = record.unsafeLoadUnaligned(fromByteOffset: 16, as: UInt64.self)
+        return (
+            UInt64(bigEndian: publisher), WallTime(milliseconds: UInt64(bigEndian: time)),
+            record.unsafeLoad(fromByteOffset: 2, as: UInt8.self) & 16 != 0
+        )
+    }
+
+    /// Appends a valid record whose fields are all empty.
+    package static func appendPlaceholder(into writer: inout ByteWriter) {
+        writer.append(version)
+        writer.append(UInt8(headerSize))
+        // The rest of the header, and the length of the topic.
+        writer.append([UInt8](repeating: 0, count: headerSize))
     }
 
     /// Identifies the publisher's session, for No Local and for ordered shared subscriptions.

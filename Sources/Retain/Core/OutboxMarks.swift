@@ -21,6 +21,15 @@ struct OutboxMarks {
     private var older: Marks = [:]
     private var since: UInt64 = 0
 
+    /// Whether marks may have been evicted before their time.
+    var hasOverflowed: Bool { older.count >= RetainLimits.marksMax }
+
+    /// Whether this very message is the outbox's latest.
+    func isLatest(_ source: OutboxSource) -> Bool {
+        guard let last = recent[source.identity] ?? older[source.identity] else { return false }
+        return (source.origin, source.sequence) == last
+    }
+
     /// Returns true if a later message of the same outbox has already been applied. Otherwise
     /// records this message as the latest.
     mutating func isSuperseded(_ source: OutboxSource, at time: WallTime) -> Bool {

@@ -49,10 +49,11 @@ package enum RetainCode: UInt8, Sendable, CaseIterable {
     /// Some of the tenant's topics were removed. The result's version field holds the number of
     /// remaining topics.
     case tenantExpired = 4
-    /// A later message of the same outbox was already applied, so nothing changed. The result's
-    /// version is 1, which is older than any real version.
+    /// This message or a later one of the same outbox was already applied, so nothing changed. The
+    /// result's version is below that of any newer message.
     case overtaken = 5
-    /// The message is younger than the command's minimum age, so it was not removed.
+    /// The message is younger than the command's minimum age, or newer than its
+    /// `WillCondition`, so it stays.
     case kept = 6
 
     /// The tenant has reached the command's limit on retained topics in this range.
@@ -89,6 +90,8 @@ enum RetainAction: UInt8 {
 
     /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
+    /// From `ClusterVersion.isolation` on: the message is a will, and a `WillCondition` follows.
+    static let hasCondition: UInt8 = 0x40
 }
 
 /// Encodes a batch of retained messages for one range.
@@ -101,6 +104,7 @@ enum RetainAction: UInt8 {
 ///   expire:   3 u8, tenant s16
 ///   clear if old: 4 u8, tenant s16, topic s16, minimum age in seconds u32
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
+///             0xC1 and 0xC2 have a `WillCondition` after the source
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64
 /// ```
 /// All topics of a command must be in the same range, as determined by `RetainKeys.routingKey`.
@@ -121,9 +125,10 @@ package struct RetainCommandEncoder: ~Copyable {
     /// Retains a record. The limits are the tenant's share of one range.
     package mutating func set(
         tenant: [UInt8], topic: [UInt8], record: RawSpan, expirySeconds: UInt32 = never,
-        topicsMax: UInt32 = .max, bytesMax: UInt64 = .max, source: OutboxSource? = nil
+        topicsMax: UInt32 = .max, bytesMax: UInt64 = .max, source: OutboxSource? = nil,
+        will: WillCondition? = nil
     ) {
-        begin(.set, tenant, source)
+        begin(.set, tenant, source, will: will)
         writer.append(lengthPrefixed16: topic)
         writer.append(bigEndian: expirySeconds)
         writer.append(bigEndian: topicsMax)
@@ -134,9 +139,10 @@ package struct RetainCommandEncoder: ~Copyable {
     /// Deletes the retained message of a topic, for a PUBLISH with the retain flag and an empty
     /// payload.
     package mutating func clear(
-        tenant: [UInt8], topic: [UInt8], source: OutboxSource? = nil
+        tenant: [UInt8], topic: [UInt8], source: OutboxSource? = nil,
+        will: WillCondition? = nil
     ) {
-        begin(.clear, tenant, source)
+        begin(.clear, tenant, source, will: will)
         writer.append(lengthPrefixed16: topic)
     }
 
@@ -160,12 +166,15 @@ package struct RetainCommandEncoder: ~Copyable {
     }
 
     private mutating func begin(
-        _ action: RetainAction, _ tenant: [UInt8], _ source: OutboxSource? = nil
+        _ action: RetainAction, _ tenant: [UInt8], _ source: OutboxSource? = nil,
+        will: WillCondition? = nil
     ) {
         count += 1
         writer.patch(bigEndian: UInt32(count), at: 1)
-        writer.append(action.rawValue | (source == nil ? 0 : RetainAction.hasSource))
+        let flags = source == nil ? 0 : RetainAction.hasSource
+        writer.append(action.rawValue | flags | (will == nil ? 0 : RetainAction.hasCondition))
         source?.encode(into: &writer)
+        will?.encode(into: &writer)
         writer.append(lengthPrefixed16: tenant)
     }
 }

@@ -48,6 +48,8 @@ package final class RetainMachine: RangeMachine {
     /// The bytes used by topics, excluding capacity reserved for new ones.
     package var liveBytes: Int { index.arena.liveBytes }
 
+    package var isFull: Bool { index.byteCount >= RetainLimits.rangeBytesMax }
+
     // MARK: Commands
 
     package func apply(
@@ -62,7 +64,7 @@ package final class RetainMachine: RangeMachine {
         }
         output.result.append(bigEndian: UInt32(count))
         for _ in 0..<count {
-            let result = applyItem(command, &reader, output)
+            let result = applyItem(command, &reader, position, output)
             output.result.append(result.code.rawValue)
             output.result.append(bigEndian: result.version)
             if !result.code.isDone { metrics.refusals += 1 }
@@ -81,23 +83,34 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
+    /// Where the message of an item comes from.
+    private struct Origin {
+        var source: OutboxSource?
+        var will: WillCondition?
+        let position: ApplyPosition
+    }
+
     private func applyItem(
-        _ command: RawSpan, _ reader: inout ByteReader, _ output: MachineOutput
+        _ command: RawSpan, _ reader: inout ByteReader, _ position: ApplyPosition,
+        _ output: MachineOutput
     ) -> RetainResult {
         do throws(ByteShortage) {
             let first = try reader.readUInt8(command)
-            guard let action = RetainAction(rawValue: first & ~RetainAction.hasSource) else {
-                throw ByteShortage()
+            let newFlags = position.version >= .isolation ? RetainAction.hasCondition : 0
+            guard let action = RetainAction(rawValue: first & ~(RetainAction.hasSource | newFlags))
+            else { throw ByteShortage() }
+            var origin = Origin(position: position)
+            if first & RetainAction.hasSource != 0 {
+                origin.source = try OutboxSource(command, &reader)
             }
-            let source =
-                first & RetainAction.hasSource == 0 ? nil : try OutboxSource(command, &reader)
+            if first & newFlags != 0 { origin.will = try WillCondition(command, &reader) }
             let tenant = command.array(try reader.takeLengthPrefixed16(command))
             switch action {
-            case .set: return try set(tenant, command, &reader, source, output)
+            case .set: return try set(tenant, command, &reader, origin, output)
             case .clear:
-                let topic = try reader.takeLengthPrefixed16(command)
-                if isSuperseded(source) { return RetainResult(code: .overtaken, version: 1) }
-                return clear(tenant, command.extracting(topic.range), output)
+                let topic = command.extracting(try reader.takeLengthPrefixed16(command).range)
+                if let late = lateResult(origin, nil, find(tenant, topic)) { return late }
+                return clear(tenant, topic, output)
             case .clearIfOld:
                 let topic = command.extracting(try reader.takeLengthPrefixed16(command).range)
                 if isYounger(tenant, topic, than: try reader.readUInt32(command)) {
@@ -113,13 +126,36 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    private func isSuperseded(_ source: OutboxSource?) -> Bool {
-        source.map { marks.isSuperseded($0, at: time) } ?? false
+    private func find(_ tenant: [UInt8], _ topic: RawSpan) -> UInt32? {
+        topic.withUnsafeBytes { bytes in index.tenant(tenant).flatMap { index.find($0, bytes) } }
+    }
+
+    /// The result for an outbox message that must not replace the topic's entry `known`, or nil if
+    /// it may. `stamp` is nil if the message clears the topic.
+    private func lateResult(
+        _ origin: Origin, _ stamp: MessageStamp?, _ known: UInt32?
+    ) -> RetainResult? {
+        guard let source = origin.source else { return nil }
+        let stored = known.map { index.stamp($0) }
+        if let will = origin.will, let stored,
+            will.isOutdated(by: stored, mayBeRepeat: marks.hasOverflowed)
+        {
+            return RetainResult(code: .kept, version: 0)
+        }
+        let isRepeat = origin.position.version >= .isolation && marks.isLatest(source)
+        if marks.isSuperseded(source, at: time) {
+            return RetainResult(code: .overtaken, version: 1)
+        }
+        // The second copy of a will would restart its expiry interval.
+        guard isRepeat, stored != stamp || origin.will != nil else { return nil }
+        // The first copy may not have been delivered, so this one must not look older than it.
+        let version = known.map { index.version($0) - (stored == stamp ? 0 : 1) }
+        return RetainResult(code: .overtaken, version: version ?? lastVersion)
     }
 
     private func set(
         _ tenant: [UInt8], _ command: RawSpan, _ reader: inout ByteReader,
-        _ source: OutboxSource?, _ output: MachineOutput
+        _ origin: Origin, _ output: MachineOutput
     ) throws(ByteShortage) -> RetainResult {
         let topicRange = try reader.takeLengthPrefixed16(command)
         let seconds = try reader.readUInt32(command)
@@ -127,9 +163,12 @@ package final class RetainMachine: RangeMachine {
         let bytesMax = try reader.readUInt64(command)
         let record = try reader.takeLengthPrefixed32(command)
         guard !topicRange.isEmpty else { return RetainResult(code: .malformed, version: 0) }
-        if isSuperseded(source) { return RetainResult(code: .overtaken, version: 1) }
+        let stamp = MessageStamp(record: command.extracting(record.range))
+        let isFull = origin.position.isLeaderFull ?? isFull
         return command.extracting(topicRange.range).withUnsafeBytes { topic in
             let known = index.tenant(tenant).flatMap { index.find($0, topic) }
+            if let late = lateResult(origin, stamp, known) { return late }
+            if isFull { return RetainResult(code: .rangeFull, version: 0) }
             let held = index.tenant(tenant).flatMap { index.tenants[$0] }
             if let refusal = refusal(known, held, record.count, topicsMax, bytesMax) {
                 return RetainResult(code: refusal, version: 0)
@@ -142,7 +181,8 @@ package final class RetainMachine: RangeMachine {
                 tenant, topic, topics: known == nil ? 1 : 0,
                 bytes: Int(record.count) - (known.map { Int(index.recordBytes($0)) } ?? 0))
             let entry = index.set(
-                tenant, topic, version: version, expiry: expiry, recordBytes: record.count)
+                tenant, topic, version: version, expiry: expiry, recordBytes: record.count,
+                stamp: stamp)
             command.extracting(record.range).withUnsafeBytes { index.cacheWritten($0, of: entry) }
             var value = ByteWriter(capacity: RetainKeys.valueHead + Int(record.count))
             value.append(RetainKeys.valueVersion)
@@ -160,7 +200,6 @@ package final class RetainMachine: RangeMachine {
         _ known: UInt32?, _ held: TopicIndex.Tenant?, _ recordBytes: UInt32,
         _ topicsMax: UInt32, _ bytesMax: UInt64
     ) -> RetainCode? {
-        if index.byteCount >= RetainLimits.rangeBytesMax { return .rangeFull }
         if known == nil, (held?.topics ?? 0) >= Int(topicsMax) { return .topicsFull }
         let before = UInt64(known.map { index.recordBytes($0) } ?? 0)
         let after = (held?.bytes ?? 0) - before + UInt64(recordBytes)
@@ -173,19 +212,15 @@ package final class RetainMachine: RangeMachine {
         _ tenant: [UInt8], _ topic: RawSpan, _ output: MachineOutput
     ) -> RetainResult {
         let version = nextVersion()
-        let known = topic.withUnsafeBytes { bytes in
-            index.tenant(tenant).flatMap { index.find($0, bytes) }
+        guard let known = find(tenant, topic) else {
+            return RetainResult(code: .absent, version: version)
         }
-        guard let known else { return RetainResult(code: .absent, version: version) }
         remove(known, output)
         return RetainResult(code: .cleared, version: version)
     }
 
     private func isYounger(_ tenant: [UInt8], _ topic: RawSpan, than seconds: UInt32) -> Bool {
-        let known = topic.withUnsafeBytes { bytes in
-            index.tenant(tenant).flatMap { index.find($0, bytes) }
-        }
-        guard let known, seconds > 0 else { return false }
+        guard let known = find(tenant, topic), seconds > 0 else { return false }
         return Self.moment(of: index.version(known)).advanced(bySeconds: UInt64(seconds)) > time
     }
 
@@ -462,11 +497,13 @@ package final class RetainMachine: RangeMachine {
         let expiry = UInt64(
             bigEndian: value.unsafeLoadUnaligned(fromByteOffset: 9, as: UInt64.self))
         lastVersion = max(lastVersion, version)
+        let stamp = MessageStamp(record: value.extracting(RetainKeys.valueHead..<value.byteCount))
         topic.withUnsafeBytes {
             count(tenant, $0, topics: 1, bytes: value.byteCount - RetainKeys.valueHead)
             _ = index.set(
                 tenant, $0, version: version, expiry: WallTime(milliseconds: expiry),
-                recordBytes: UInt32(value.byteCount - RetainKeys.valueHead))
+                recordBytes: UInt32(value.byteCount - RetainKeys.valueHead),
+                stamp: stamp)
         }
     }
 

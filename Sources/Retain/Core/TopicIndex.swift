@@ -5,7 +5,7 @@ import MQTT
 /// `TopicOrder`, and by expiry.
 ///
 /// ```
-///   entry:   version u64 | expiry u64 | cache location u64 | record bytes u32 |
+///   entry:   version u64 | expiry u64 | cache location u64 | stamp u64 | record bytes u32 |
 ///            heap position u32 | tenant u32 | topic length u16 | topic
 ///            (stored in an arena and referred to by handle)
 ///   tenant:  sorted blocks of at most 512 handles each; a wildcard query skips through
@@ -44,11 +44,12 @@ struct TopicIndex: ~Copyable {
         static let version = 0
         static let expiry = 8
         static let record = 16
-        static let recordBytes = 24
-        static let heapIndex = 28
-        static let tenant = 32
-        static let count = 36
-        static let topic = 38
+        static let stamp = 24
+        static let recordBytes = 32
+        static let heapIndex = 36
+        static let tenant = 40
+        static let count = 44
+        static let topic = 46
     }
 
     var arena = BlockArena()
@@ -81,6 +82,10 @@ struct TopicIndex: ~Copyable {
     func expiry(_ entry: UInt32) -> WallTime {
         WallTime(
             milliseconds: arena[entry].load(fromByteOffset: Entry.expiry, as: UInt64.self))
+    }
+
+    func stamp(_ entry: UInt32) -> MessageStamp {
+        arena[entry].load(fromByteOffset: Entry.stamp, as: MessageStamp.self)
     }
 
     func recordBytes(_ entry: UInt32) -> UInt32 {
@@ -168,7 +173,7 @@ struct TopicIndex: ~Copyable {
     @discardableResult
     mutating func set(
         _ tenant: [UInt8], _ topic: UnsafeRawBufferPointer, version: UInt64, expiry: WallTime,
-        recordBytes: UInt32
+        recordBytes: UInt32, stamp: MessageStamp
     ) -> UInt32 {
         let number = makeTenant(tenant)
         let known = find(number, topic)
@@ -188,6 +193,7 @@ struct TopicIndex: ~Copyable {
         base.storeBytes(
             of: expiry.milliseconds, toByteOffset: Entry.expiry, as: UInt64.self)
         base.storeBytes(of: recordBytes, toByteOffset: Entry.recordBytes, as: UInt32.self)
+        base.storeBytes(of: stamp, toByteOffset: Entry.stamp, as: MessageStamp.self)
         if expiry != .distantFuture { enterHeap(entry) }
         return entry
     }

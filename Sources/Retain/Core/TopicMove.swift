@@ -33,7 +33,8 @@ struct TopicMove {
             guard key.withUnsafeBytes({ KeyOrder.compare($0, writer.bytes) <= 0 }) else { continue }
             target.set(
                 name, source.topic(entry), version: source.version(entry),
-                expiry: source.expiry(entry), recordBytes: source.recordBytes(entry))
+                expiry: source.expiry(entry), recordBytes: source.recordBytes(entry),
+                stamp: source.stamp(entry))
             source.remove(entry)
         }
         return false

@@ -37,6 +37,14 @@ struct WillEnvelope {
 
     var hasIdentity: Bool { identity != nil }
 
+    /// The node that accepted the client. An identity begins with it.
+    var node: NodeID? {
+        identity?.withRawSpan { bytes in
+            var reader = ByteReader(bytes)
+            return try? NodeID(reader.readUInt64(bytes))
+        }
+    }
+
     /// Checks the will against the current users, bans and rules. A callback is not asked again.
     func verdict(
         on action: AccessAction, tenant: TenantName, clientID: [UInt8], node: NodeID,

@@ -19,9 +19,15 @@ struct PauseReasons: OptionSet {
     /// The connection has used its share of the turn, or waits for a shared resource: route
     /// lookups, room in an inbox range or in the mail, or memory for a large packet.
     static let yield = PauseReasons(rawValue: 1 << 6)
+    /// The PUBLISH at the head of the input waits for the will of an earlier connection.
+    static let earlierWill = PauseReasons(rawValue: 1 << 7)
+
+    /// The reasons for which a packet stays in the input, to be handled again.
+    static var repeatsPacket: PauseReasons { authorization.union(earlierWill) }
 
     /// The reasons that arise from an earlier packet of the connection that is not finished.
     static let busy: PauseReasons = [
         .controlPacket, .openPublishes, .authorization, .memoryPressure, .outputBacklog,
+        .earlierWill,
     ]
 }

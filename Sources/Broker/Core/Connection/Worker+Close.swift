@@ -165,10 +165,13 @@ extension Worker {
         replays.remove(session)
         for slot in session.pointee.filters.array { dropFilter(slot, session) }
         session.pointee.filters.removeAll()
-        if session.pointee.flags.contains(.attached) {
-            detach(session)
+        let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
+        if command != nil || DepartureTask.isNeeded(for: session) {
+            let task = DepartureTask(session, owner(session), command)
+            departures.add(task)
+            depart(task)
         } else if session.pointee.flags.contains(.owned) {
-            freeClientID(of: owner(session))
+            release(sessionName(session), session.pointee.ownerEpoch)
         }
         let unsent = session.pointee.windows.queue.count
         if unsent > 0 {
@@ -182,10 +185,9 @@ extension Worker {
         session.pointee.transition(.closed)
     }
 
-    /// Notifies the inbox that the connection has closed. The client id is not released until the
-    /// inbox has applied this. Otherwise the next connection would find the session and the will in
-    /// their state from before the disconnect.
-    private func detach(_ session: SessionHandle) {
+    /// Proposes the session's last acknowledgements, and returns the command that tells the inbox
+    /// that the connection has closed.
+    private func detachCommand(_ session: SessionHandle) -> DetachCommand {
         let name = sessionName(session)
         let stored = session.pointee.stored
         if let stored, !stored.acknowledgements.isEmpty {
@@ -211,24 +213,15 @@ extension Worker {
             command.postponeWillSeconds = cold.will.postponement(
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored)
         }
-        let task = DepartureTask(owner: owner(session), command: command)
-        departing[task.owner.connectionToken] = task.owner
-        if !parking.deferDeparture(task, of: session.pointee.publisherHash) { depart(task) }
-    }
-
-    func depart(_ task: DepartureTask) {
-        let key = InboxKeys.routingKey(task.command.session)
-        let isAccepted = propose(.inbox, key, .departure(task)) {
-            InboxCommand.detach(task.command).encode(into: &$0)
+        if command.reason == .connectionLost, sendBuffer.versions.active >= .isolation,
+            let will = session.pointee.cold?.will.message, will.retain
+        {
+            // A delay that the client has asked for does not hold its will back.
+            let isDelayed = command.postponeWillSeconds == 0 && session.pointee.windows.isStored
+            let delay = isDelayed ? UInt64(will.delayInterval) : 0
+            command.willCause = .closed(at: messageTime.advanced(bySeconds: delay))
         }
-        if !isAccepted { departed(task, isDone: false) }
-    }
-
-    /// Handles the result of a detach. The detach is retried until the inbox responds, because
-    /// otherwise the will would never be published and the session would never expire. The inbox
-    /// recognizes a duplicate by its owner epoch.
-    func departed(_ task: DepartureTask, isDone: Bool) {
-        if isDone || !isRetried(.departure(task)) { freeClientID(of: task.owner) }
+        return command
     }
 
     func owner(_ session: SessionHandle) -> OwnerAnnounceMessage {

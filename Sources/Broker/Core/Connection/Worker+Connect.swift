@@ -63,7 +63,7 @@ extension Worker {
             return
         }
         session.pointee.tenant = tenant
-        let clientID = packet.clientID.isEmpty ? makeClientID() : packet.clientID
+        let clientID = packet.clientID.isEmpty ? random.makeClientID() : packet.clientID
         guard let names = SessionNames(clientID: clientID, principal: Array(principal.user.utf8))
         else {
             refuseConnect(
@@ -127,14 +127,6 @@ extension Worker {
         }
         agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
         claim(session)
-    }
-
-    /// Generates an id for a client that sent none: 22 characters from the alphabet that every
-    /// server accepts.
-    private func makeClientID() -> [UInt8] {
-        let alphabet = Array(
-            "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
-        return Array("apus-".utf8) + (0..<17).map { _ in alphabet[random.below(alphabet.count)] }
     }
 
     /// Negotiates the connection's parameters: the values that the client requested, within the
@@ -299,4 +291,14 @@ extension Worker {
         }
     }
 
+}
+
+extension SeededRandom {
+    /// Generates an id for a client that sent none: 22 characters from the alphabet that every
+    /// server accepts.
+    fileprivate mutating func makeClientID() -> [UInt8] {
+        let alphabet = Array(
+            "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
+        return Array("apus-".utf8) + (0..<17).map { _ in alphabet[below(alphabet.count)] }
+    }
 }

@@ -24,7 +24,9 @@ extension Worker {
             input.subscribing.wait(.packet(session.ref), of: tenant, now: now)
             return true
         }
-        guard hasUnroutedPublishes(session), beginYield(session) else { return false }
+        guard hasUnroutedPublishes(session.pointee.publisherHash), beginYield(session) else {
+            return false
+        }
         packetOrder.wait(session.ref)
         return true
     }
@@ -44,16 +46,14 @@ extension Worker {
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
     }
 
-    private func hasUnroutedPublishes(_ session: SessionHandle) -> Bool {
-        let publisher = session.pointee.publisherHash
-        return packetOrder.hasParked(publisher)
-            || retainOrder.contains(RetainQueueKey(publisherHash: publisher, isOutbox: false))
+    func hasUnroutedPublishes(_ publisher: UInt64) -> Bool {
+        packetOrder.hasParked(publisher) || retainOrder.contains(RetainQueueKey(publisher))
     }
 
     private func resumeOrderedInput() {
         for waiting in packetOrder.takeWaiting() {
             guard let session = find(waiting) else { continue }
-            if hasUnroutedPublishes(session) {
+            if hasUnroutedPublishes(session.pointee.publisherHash) {
                 packetOrder.wait(waiting)
             } else {
                 resumeInput(session, from: .yield)
@@ -67,7 +67,7 @@ extension Worker {
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0
-                    || hasUnroutedPublishes(session)
+                    || hasUnroutedPublishes(session.pointee.publisherHash)
             }, isPaused: { find($0)?.pointee.pause.isPaused ?? false })
         for waiting in resumed {
             withSession(waiting) { session in resumeInput(session, from: .yield) }

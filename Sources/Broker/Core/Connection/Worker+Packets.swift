@@ -82,9 +82,8 @@ extension Worker {
                 return bytes.count
             }
         }
-        if session.pointee.pause.isFor(.authorization), session.pointee.phase != .closing {
-            // Leave the last packet unconsumed. It is handled again once the authorizer has
-            // responded.
+        if session.pointee.pause.isFor(.repeatsPacket), session.pointee.phase != .closing {
+            // Leave the last packet unconsumed. It is handled again after the pause.
             metrics.packetsIn &-= 1
             return last
         }

@@ -40,7 +40,7 @@ extension Worker {
             session.pointee.cold?.handshake.deferEviction(message)
         } else if let session, isOwner {
             evict(session, message.reason)
-        } else if departing[message.connectionToken] == nil {
+        } else if !departures.contains(ref) {
             // The connection has already closed. Send the release again, in case the first one was
             // lost.
             release(message.session, message.ownerEpoch, at: leader)
@@ -65,21 +65,6 @@ extension Worker {
             disconnect(
                 session, .administrativeAction,
                 .disconnect(.kicked(kicker: "administrator")))
-        }
-    }
-
-    /// Releases the client id of a closed connection whose inbox has been notified. The release
-    /// waits while any message of the connection is being retained or is waiting for routes.
-    /// Otherwise a message from the next connection could overtake it.
-    func freeClientID(of owner: OwnerAnnounceMessage) {
-        let publisher = MessageRecord.publisherHash(
-            tenant: owner.session.tenant, clientID: owner.session.clientID)
-        let key = RetainQueueKey(publisherHash: publisher, isOutbox: false)
-        if retainOrder.deferRelease(owner, key) || parking.deferRelease(owner, of: publisher) {
-            departing[owner.connectionToken] = owner
-        } else {
-            departing[owner.connectionToken] = nil
-            release(owner.session, owner.ownerEpoch)
         }
     }
 

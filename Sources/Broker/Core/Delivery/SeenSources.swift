@@ -16,9 +16,14 @@ import KV
 /// Outboxes are tracked in two generations of limited size. When the young generation is full, it
 /// replaces the old one. That is enough because a duplicate arrives within seconds.
 package struct SeenSources {
-    /// The newest message, keyed by outbox identity. Each incarnation of an outbox has a different
-    /// origin and restarts its sequence numbers.
-    private typealias Marks = [UInt64: (origin: UInt64, sequence: UInt64)]
+    /// Each incarnation of an outbox has a different origin and restarts its sequence numbers.
+    private struct Outbox: Hashable {
+        var identity: UInt64
+        var origin: UInt64
+    }
+
+    /// The newest sequence of each outbox.
+    private typealias Marks = [Outbox: UInt64]
 
     private let generationMax: Int
     private var young: Marks = [:]
@@ -26,19 +31,25 @@ package struct SeenSources {
 
     package init(generationMax: Int) { self.generationMax = generationMax }
 
+    /// Returns false if local sessions have already received this outbox message from another node.
+    @inline(__always)
+    mutating func take(_ origin: PublishOrigin) -> Bool {
+        guard case .outbox(let task) = origin else { return true }
+        return take(task.source)
+    }
+
     /// Returns whether a message is newer than all earlier ones from its outbox, and if so records
     /// it as seen.
     package mutating func take(_ source: OutboxSource) -> Bool {
-        if let newest = young[source.identity] ?? old[source.identity],
-            source.origin == newest.origin, source.sequence <= newest.sequence
-        {
+        let outbox = Outbox(identity: source.identity, origin: source.origin)
+        if let newest = young[outbox] ?? old[outbox], source.sequence <= newest {
             return false
         }
-        if young[source.identity] == nil, young.count >= generationMax {
+        if young[outbox] == nil, young.count >= generationMax {
             old = young
             young = [:]
         }
-        young[source.identity] = (source.origin, source.sequence)
+        young[outbox] = source.sequence
         return true
     }
 }

@@ -39,8 +39,8 @@ extension Worker {
             if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
         }
         for address in plan.addresses { send(&message, plan, to: address, &progress) }
-        if !plan.ownTokens.isEmpty, isNew(origin),
-            deliverLocal(&message, plan.ownTokens) == .later, progress.waits
+        if !plan.ownTokens.isEmpty, seenSources.take(origin),
+            deliverLocal(&message, plan.ownTokens) == .later, progress.waits, !origin.isWill
         {
             endNewestFanOut(.publish(track(&progress)))
         }
@@ -52,9 +52,13 @@ extension Worker {
             if plan.groups.count > most { shareBeyondLimit(most, &message, plan, &progress) }
         }
         if let delayed = cleanBackpressure.takeCurrent() {
-            let tracker = track(&progress)
-            isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
-            cleanBackpressure.seal(delayed, .publish(tracker))
+            if origin.isWill {
+                cleanBackpressure.seal(delayed, .nobody)
+            } else {
+                let tracker = track(&progress)
+                isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+                cleanBackpressure.seal(delayed, .publish(tracker))
+            }
         }
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
@@ -64,12 +68,6 @@ extension Worker {
             if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }
         }
-    }
-
-    /// Returns false if local sessions have already received this outbox message from another node.
-    private func isNew(_ origin: PublishOrigin) -> Bool {
-        guard case .outbox(let task) = origin else { return true }
-        return seenSources.take(task.source)
     }
 
     // MARK: Local sessions
@@ -270,6 +268,7 @@ extension Worker {
         write(&block.bytes)
         let size = block.bytes.count - start - 4
         block.bytes.patch(bigEndian: UInt32(size), at: start)
+        block.hasDeliveries = true
         block.uncheckedBytesLeft &-= size
         if block.uncheckedBytesLeft < 0 { pauseIfMailBehind(block, size: size) }
         guard progress.waits else { return }

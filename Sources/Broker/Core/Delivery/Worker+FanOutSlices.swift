@@ -246,6 +246,7 @@ extension Worker {
         }
         let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
+            if trackers[tracker].pointee.origin.isWill { return fanOutLegDone(tracker) }
             isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
             deferred.add(LostDelivery(tracker: tracker, message: message), at: sender, number)
         }

@@ -9,6 +9,8 @@ import KV
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
     private var retries: [RetriedWork] = []
+    /// Inserts that `RangeClient` has refused. They fail once their fan-out has counted its legs.
+    var refusedInserts: [InsertTask] = []
 
     // MARK: Requests in flight
 

@@ -75,6 +75,8 @@ extension Worker {
             }
             completions.removeAll()
         }
+        // Their publishers must be stopped before they are read again.
+        if !operations.refusedInserts.isEmpty { failRefusedInserts() }
     }
 
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
@@ -88,6 +90,7 @@ extension Worker {
                     attachFailed(completion, InboxResult.status(of: result.array), session)
                     return
                 }
+                session.pointee.flags.set(.awaitsEarlierWill, to: attached.hasEarlierWill)
                 self.attached(attached, session)
             }
         case .storedSubscription(let task, let positions, let tenant):
@@ -110,6 +113,8 @@ extension Worker {
             withSession(ref) { released(packetID, isDone: isDone, $0) }
         case .outboxOutcome(let ref, let serial):
             withSession(ref) { handleOutcomeResponse(serial, .decode(response: result.array), $0) }
+        case .earlierWill(let ref):
+            withSession(ref) { handleEarlierWill(.decode(response: result.array), $0) }
         case .queueProgress(let delays): handleProgressResponse(delays, .decode(result.array))
         case .groupProgress(let diversion):
             groupOrder.endQuery(of: diversion, .decode(result.array), &timers, now: now)

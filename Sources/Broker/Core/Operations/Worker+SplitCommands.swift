@@ -34,10 +34,14 @@ extension Worker: CommandSplitter {
         return commands
     }
 
-    /// An outbox would retry a failed insert behind the inserts of its later messages.
-    package func waitsWithoutTimeout(_ token: UInt64) -> Bool {
-        guard case .insert(let task) = operations.operation(token), let tracker = task.tracker
-        else { return false }
-        return trackers[tracker].pointee.origin.outboxSource != nil
+    /// A client repeats a failed publish. An outbox would repeat a failed insert behind the inserts
+    /// of its later messages.
+    package func timeout(of token: UInt64) -> CommandTimeout {
+        let operation = operations.operation(token)
+        if case .outboxPut = operation { return .shared }
+        if case .retain(let task) = operation, task.origin.connection != nil { return .shared }
+        guard case .insert(let task) = operation, let tracker = task.tracker else { return .own }
+        let origin = trackers[tracker].pointee.origin
+        return origin.outboxSource != nil ? .never : origin.connection != nil ? .shared : .own
     }
 }

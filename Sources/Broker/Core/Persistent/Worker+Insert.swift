@@ -86,11 +86,14 @@ extension Worker {
             receivers: batch.receivers)
         task.returning = returned
         task.isShared = returned != nil
-        guard propose(batch, task, mayExceedLimits: input.reading != nil) else {
+        // An outbox has a window, and would repeat a refused insert behind its later ones.
+        let isBounded = input.reading != nil || progress.origin.outboxSource != nil
+        guard propose(batch, task, mayExceedLimits: isBounded) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.
-            return refusedInserts.append(task)
+            return operations.refusedInserts.append(task)
         }
+        if !progress.waits { departures.recordUntrackedInsert(of: tenant) }
         task.diversionRound = round
         round?.openInserts += 1
         pauseIfRangeCongested(batch)
@@ -98,9 +101,9 @@ extension Worker {
 
     /// Fails the inserts that could not be proposed, and notifies their publishers.
     func failRefusedInserts() {
-        while !refusedInserts.isEmpty {
-            let refused = refusedInserts
-            refusedInserts = []
+        while !operations.refusedInserts.isEmpty {
+            let refused = operations.refusedInserts
+            operations.refusedInserts = []
             for task in refused { insertFailed(task, .refused(.implementationSpecificError)) }
         }
     }
@@ -108,12 +111,24 @@ extension Worker {
     /// Sends a QoS 0 message to the range's leader, bypassing the log. The leader pushes it if the
     /// session is online and drops it otherwise.
     private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
-        let leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
+        let stream =
+            sendBuffer.versions.active < .isolation
+            ? nil
+            : InboxKeys.withRoutingKey(batch.bucket) { client.stream(at: $0, sendBuffer, now: now) }
+        var leader = stream?.destination
+        if stream == nil {
+            leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
+        }
+        let tenant = message.tenant.index
         if let leader, isCrowded(leader) {
             return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
         }
         let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
-            client.send(.inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer) {
+            if let stream {
+                return client.streams.send(
+                    batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer, now: now)
+            }
+            return client.send(.inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer) {
                 $0.append(batch.encoder.bytes)
             }
         }
@@ -126,10 +141,31 @@ extension Worker {
         }
     }
 
+    /// Sends held QoS 0 messages to their new leaders, and counts those that had to be dropped.
+    func reviewStreams() {
+        for bytes in client.reviewStreams(sendBuffer, now: now) {
+            guard case .insert(let command)? = InboxCommand.decode(bytes) else { continue }
+            for one in command.messages where one.record.withRawSpan({ Message.isRecord($0) }) {
+                one.record.withUnsafeBytes { record in
+                    var message = Message(record: record, tenant: TenantSlot(0))
+                    guard let tenant = tenants.register(tenantOf: message) else { return }
+                    message.tenant = tenant
+                    dropBeforeReceivers(.storeError, message, one.receivers.count)
+                }
+            }
+        }
+    }
+
     func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {
         metrics.insertsRefused &+= 1
         reportUndelivered(task, outcome)
-        if let tracker = task.tracker { fanOutLegFailed(tracker, outcome) }
+        guard let tracker = task.tracker else { return }
+        // The connection must stop publishing now, and not only when the other legs have ended.
+        let origin = trackers[tracker].pointee.origin
+        if trackers[tracker].pointee.remaining > 1, origin.connection != nil {
+            finish(origin, .unknown)
+        }
+        fanOutLegFailed(tracker, outcome)
     }
 
     /// Handles a range's result for an insert command. Counts stale routes and dropped messages.
@@ -173,7 +209,7 @@ extension Worker {
             case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
             case .storedCongested:
                 storedCount += 1
-                if let tracker = task.tracker {
+                if let tracker = task.tracker, !trackers[tracker].pointee.origin.isWill {
                     delayPublish(tracker, for: task.receivers[index], task)
                 }
             case .noSession:

@@ -53,24 +53,34 @@ extension Worker {
         startOutbox(next)
     }
 
-    private func isOutboxHome(_ publisher: SessionName) -> Bool {
+    func isOutboxHome(_ publisher: SessionName) -> Bool {
         host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
     }
 
     private func startOutbox(_ ready: OutboxReadyMessage) {
         let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
-        guard let name, let tenant = tenants.register(name) else {
+        guard let name else {
             metrics.damagedFrames &+= 1
             return
         }
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
+        guard let tenant = tenants.register(name) else { return putBack(task) }
         let will = ready.isWill ? WillEnvelope(ready.record) : nil
         if will?.hasIdentity == true, !port.hasCurrentAccessRules { return putBack(task) }
+        if let node = will?.node, !wills.announceFence(of: node, ready.willCause, host, sendBuffer)
+        {
+            return putBack(task)
+        }
         ready.record.withUnsafeBytes { stored in
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)
             if let will {
+                if sendBuffer.versions.active >= .isolation {
+                    // The stored will has the time of its CONNECT.
+                    let end = wills.endTime(on: will.node, ready.willCause, host, now: messageTime)
+                    task.connectionEndedAt = max(end, message.publishedAt)
+                }
                 message.publishedAt = messageTime
                 guard admitWill(message, will, of: ready.publisher.clientID) else {
                     finishOutbox(task, .noMatchingSubscribers)

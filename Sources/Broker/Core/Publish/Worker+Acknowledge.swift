@@ -92,14 +92,23 @@ extension Worker {
                 session, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))
         } else if case .queueFull = outcome, !refusesWhenFull(session) {
-            completePublish(serial, count: count, .success, session)
+            return completePublish(serial, count: count, .success, session)
         } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
             closeConnection(
                 session, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
                 because: overload.publishFailureCause(outcome.reasonCode))
+        } else if case .refused(.implementationSpecificError) = outcome,
+            session.pointee.windows.inbound.waitingCount > Int(count)
+        {
+            // The client would learn of the failure too late to keep its messages in order.
+            disconnect(
+                session, .serverBusy,
+                .disconnect(.serverBusy(reason: "a publish has failed while others are in flight")),
+                because: overload.publishFailureCause(outcome.reasonCode))
         } else {
-            completePublish(serial, count: count, outcome.reasonCode, session)
+            return completePublish(serial, count: count, outcome.reasonCode, session)
         }
+        departures.record(outcome, count: count, of: session.ref)
     }
 
     /// Whether the publisher is denied a successful acknowledgement when a full queue rejects its

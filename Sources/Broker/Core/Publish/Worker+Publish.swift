@@ -16,6 +16,14 @@ extension Worker {
     func handlePublish(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {
+        // QoS 2 from a persistent session follows the will through the outbox.
+        if session.pointee.flags.contains(.awaitsEarlierWill),
+            packet.qos != .exactlyOnce || !session.pointee.windows.isStored
+        {
+            pauseInput(session, for: .earlierWill)
+            return queryEarlierWill(session)
+        }
+        if packet.qos == .atMostOnce { session.pointee.flags.insert(.publishedQoS0) }
         metrics.publishesIn &+= 1
         run.end()
         let tenant = tenants[session.pointee.tenant]
@@ -120,24 +128,9 @@ extension Worker {
                 publisherHash: session.pointee.publisherHash, publishedAt: messageTime,
                 expirySeconds: packet.messageExpiry, tenantName: publisherNames.tenant,
                 publisher: publisherNames.clientID)
-            message.original = original(packet, header, buffer, session)
+            message.original = .of(packet, header, buffer, session)
             body(&message)
         }
-    }
-
-    /// The packet as received, if it can be forwarded unchanged to receivers of the same variant.
-    @inline(__always)
-    private func original(
-        _ packet: PublishPacket, _ header: FixedHeader?, _ buffer: UnsafeRawBufferPointer,
-        _ session: SessionHandle
-    ) -> OriginalFrame {
-        guard let header, packet.isRepeatable, header.isLengthMinimal else { return .none }
-        let start = header.body.end &- header.totalSize
-        return OriginalFrame(
-            bytes: UnsafeRawBufferPointer(rebasing: buffer[start..<header.body.end]),
-            variant: FrameCache.variant(
-                session.pointee.windows.version, packet.qos, retain: false),
-            packetIDOffset: packet.topic.end &- start)
     }
 
     /// Returns pointers to the tenant name and client id. Both are stable from CONNECT until the
@@ -241,23 +234,8 @@ extension Worker {
         {
             return .topicReserved
         }
-        if !isWithinLimits(topic, settings) { return .topicInvalid }
+        if !settings.pointee.settings.topicLimits.allow(topic) { return .topicInvalid }
         return accessRefusal(topic, packet, session)
-    }
-
-    @inline(__always)
-    private func isWithinLimits(
-        _ topic: UnsafeRawBufferPointer, _ tenant: UnsafeMutablePointer<TenantRecord>
-    ) -> Bool {
-        let limits = tenant.pointee.settings.topicLimits
-        let span = RawSpan(_unsafeBytes: topic)
-        let name = ByteRange(offset: 2, count: topic.count - 2)
-        do throws(TopicFault) {
-            try TopicName.checkLimits(span, name, limits)
-            return true
-        } catch {
-            return false
-        }
     }
 
     /// Responds to a rejected PUBLISH. In MQTT 5.0, QoS 1 and 2 get an acknowledgement with the
@@ -417,10 +395,9 @@ extension Worker {
             route(&message, origin)
             return
         }
-        let publisher = message.publisherHash
+        session.pointee.flags.insert(.publishedRetained)
         if !retain(&message, origin) {
-            let key = RetainQueueKey(publisherHash: publisher, isOutbox: false)
-            retainOrder.recordPaused(session.ref, key)
+            retainOrder.recordPaused(session.ref, RetainQueueKey(message.publisherHash))
             pauseInput(session, for: .openPublishes)
         }
     }
@@ -440,13 +417,13 @@ extension Worker {
         switch origin {
         case .none: break
         case .session(let ref, let serial):
-            withSession(ref) { session in
-                finishPublish(serial, outcome, session)
-            }
+            guard let session = find(ref) else { return departures.record(outcome, of: ref) }
+            finishPublish(serial, outcome, session)
         case .batch(let ref, let serial, let count):
-            withSession(ref) { session in
-                finishPublish(serial, count: count, outcome, session)
+            guard let session = find(ref) else {
+                return departures.record(outcome, count: count, of: ref)
             }
+            finishPublish(serial, count: count, outcome, session)
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)
         case .admin(let ticket): admin.publishFinished(ticket, outcome)
@@ -460,4 +437,36 @@ struct PublisherNames {
     var session: SessionHandle?
     var tenant = UnsafeRawBufferPointer(start: nil, count: 0)
     var clientID = UnsafeRawBufferPointer(start: nil, count: 0)
+}
+
+extension OriginalFrame {
+    /// The packet as received, if it can be forwarded unchanged to receivers of the same variant.
+    @inline(__always)
+    fileprivate static func of(
+        _ packet: PublishPacket, _ header: FixedHeader?, _ buffer: UnsafeRawBufferPointer,
+        _ session: SessionHandle
+    ) -> OriginalFrame {
+        guard let header, packet.isRepeatable, header.isLengthMinimal else { return .none }
+        let start = header.body.end &- header.totalSize
+        return OriginalFrame(
+            bytes: UnsafeRawBufferPointer(rebasing: buffer[start..<header.body.end]),
+            variant: FrameCache.variant(
+                session.pointee.windows.version, packet.qos, retain: false),
+            packetIDOffset: packet.topic.end &- start)
+    }
+}
+
+extension TopicLimits {
+    /// `topic` includes its two length bytes.
+    @inline(__always)
+    fileprivate func allow(_ topic: UnsafeRawBufferPointer) -> Bool {
+        let span = RawSpan(_unsafeBytes: topic)
+        let name = ByteRange(offset: 2, count: topic.count - 2)
+        do throws(TopicFault) {
+            try TopicName.checkLimits(span, name, self)
+            return true
+        } catch {
+            return false
+        }
+    }
 }

@@ -1,89 +1,111 @@
-import Inbox
+import Base
+import Policy
 
 /// A publisher whose retained messages are ordered: a session, or the session's outbox.
 struct RetainQueueKey: Hashable {
-    var publisherHash: UInt64
-    var isOutbox: Bool
+    let publisherHash: UInt64
+    private let isOutbox: Bool
+
+    /// An outbox counts as a separate publisher: its messages are ordered only among themselves.
+    init(_ publisherHash: UInt64, _ origin: PublishOrigin = .none) {
+        self.publisherHash = publisherHash
+        isOutbox = origin.outboxSource != nil
+    }
 }
 
-/// Keeps a publisher's later messages on a topic behind its retained message, until that is
+/// Routes a publisher's messages on a topic in order, each after the retained ones up to it are
 /// committed. Messages on other topics are not delayed.
 ///
-/// Owned by one worker. A publisher has an entry only while it has a commit in flight or a waiting
-/// message. It is paused at `WorkerLimits.retainingMax` or `WorkerLimits.retainWaitersMax`.
+/// Retained messages are proposed without waiting for each other, because a lane applies them in
+/// order. Their results may arrive in any order.
+///
+/// Owned by one worker. A publisher has an entry only while it has a message here. It is paused at
+/// `WorkerLimits.retainingMax` or `retainingBytesMax`, and sooner while its tenant has many.
 struct RetainOrdering {
-    private struct Queue {
-        /// Hashes of the topics whose retained message is being committed.
-        var committing: Set<UInt64> = []
-        /// Waiting publishes, in publish order.
-        var waiters: [(topicHash: UInt64, publish: ParkedPublish)] = []
-        /// Connections that are paused until there is room. Each is listed once.
-        var paused: [SessionRef] = []
-        /// The closed connection, if any, that keeps its client ID until the queue is empty.
-        var owners: [OwnerAnnounceMessage] = []
+    private struct Load {
+        var count = 0
+        var bytes = 0
 
-        var hasRoom: Bool {
-            committing.count < WorkerLimits.retainingMax
-                && waiters.count < WorkerLimits.retainWaitersMax
+        mutating func add(_ task: RetainTask, _ sign: Int) {
+            count += sign
+            bytes += sign * task.record.count
+        }
+
+        /// Compares with a multiple or a fraction of one publisher's limits.
+        func isBelowLimits(times factor: Int = 1, over divisor: Int = 1) -> Bool {
+            count < WorkerLimits.retainingMax * factor / divisor
+                && bytes < WorkerLimits.retainingBytesMax * factor / divisor
         }
     }
 
+    private final class Queue {
+        /// The ends of a list through `RetainTask.next`, by topic hash.
+        var topics: [UInt64: (first: RetainTask, last: RetainTask)] = [:]
+        var load = Load()
+        /// Connections that are paused until there is room. Each is listed once.
+        var paused: [SessionRef] = []
+    }
+
     private var queues: [RetainQueueKey: Queue] = [:]
+    /// By tenant index.
+    private var tenantLoads: [Load] = []
 
     var isEmpty: Bool { queues.isEmpty }
 
     func contains(_ key: RetainQueueKey) -> Bool { !queues.isEmpty && queues[key] != nil }
 
-    func isCommitting(_ topicHash: UInt64, _ key: RetainQueueKey) -> Bool {
-        queues[key]?.committing.contains(topicHash) ?? false
+    func contains(_ topicHash: UInt64, _ key: RetainQueueKey) -> Bool {
+        queues[key]?.topics[topicHash] != nil
     }
 
-    /// Whether the worker may continue to read from the publisher.
-    func hasRoom(_ key: RetainQueueKey) -> Bool { queues[key]?.hasRoom ?? true }
-
-    mutating func beginCommit(_ topicHash: UInt64, _ key: RetainQueueKey) {
-        queues[key, default: Queue()].committing.insert(topicHash)
+    /// Whether the worker may continue to read from the task's publisher.
+    func hasRoom(after task: RetainTask) -> Bool {
+        queues[task.queue].map { hasRoom($0, task.tenant) } ?? true
     }
 
-    mutating func endCommit(_ topicHash: UInt64, _ key: RetainQueueKey) {
-        queues[key]?.committing.remove(topicHash)
+    private func hasRoom(_ queue: Queue, _ tenant: TenantSlot) -> Bool {
+        let hasFew = tenantLoads[Int(tenant.index)].isBelowLimits(
+            times: WorkerLimits.retainingTenantFactor)
+        return queue.load.isBelowLimits(over: hasFew ? 1 : WorkerLimits.retainingCrowdedDivisor)
     }
 
-    /// The topic must have a commit in flight.
-    mutating func addWaiter(_ publish: ParkedPublish, _ topicHash: UInt64, _ key: RetainQueueKey) {
-        queues[key]?.waiters.append((topicHash, publish))
+    /// Returns the message that the task follows on its topic, if any.
+    mutating func append(_ task: RetainTask) -> RetainTask? {
+        let queue = queues[task.queue] ?? Queue()
+        if queue.topics.isEmpty { queues[task.queue] = queue }
+        let ends = queue.topics[task.topicHash]
+        ends?.last.next = task
+        queue.topics[task.topicHash] = (ends?.first ?? task, task)
+        queue.load.add(task, 1)
+        while tenantLoads.count <= Int(task.tenant.index) { tenantLoads.append(Load()) }
+        tenantLoads[Int(task.tenant.index)].add(task, 1)
+        return ends?.last
     }
 
-    /// Removes and returns the oldest message that waits on the topic.
-    mutating func nextWaiter(_ topicHash: UInt64, _ key: RetainQueueKey) -> ParkedPublish? {
-        guard let position = queues[key]?.waiters.firstIndex(where: { $0.topicHash == topicHash })
+    /// Removes the oldest message of the task's publisher and topic, unless it is being committed.
+    mutating func takeFirst(like task: RetainTask) -> RetainTask? {
+        guard let queue = queues[task.queue], let (first, last) = queue.topics[task.topicHash],
+            first.state != .committing
         else { return nil }
-        return queues[key]?.waiters.remove(at: position).publish
+        queue.topics[task.topicHash] = first.next.take().map { ($0, last) }
+        queue.load.add(first, -1)
+        tenantLoads[Int(first.tenant.index)].add(first, -1)
+        return first
     }
 
-    mutating func recordPaused(_ session: SessionRef, _ key: RetainQueueKey) {
+    func recordPaused(_ session: SessionRef, _ key: RetainQueueKey) {
         // An acknowledgement may have resumed the connection since it was last listed.
-        if queues[key]?.paused.contains(session) == false { queues[key]?.paused.append(session) }
+        guard let queue = queues[key], !queue.paused.contains(session) else { return }
+        queue.paused.append(session)
     }
 
-    /// Returns the connections to resume; none while the queue is still full.
-    mutating func takeResumable(_ key: RetainQueueKey) -> [SessionRef] {
-        guard let queue = queues[key], queue.hasRoom, !queue.paused.isEmpty else { return [] }
-        queues[key]?.paused = []
+    /// Call this after `takeFirst`. Forgets the task's publisher if it has no message left, and
+    /// returns the connections to resume.
+    mutating func takeResumable(after task: RetainTask) -> [SessionRef] {
+        guard let queue = queues[task.queue] else { return [] }
+        if queue.topics.isEmpty { queues[task.queue] = nil }
+        guard !queue.paused.isEmpty, hasRoom(queue, task.tenant) else { return [] }
+        defer { queue.paused = [] }
         return queue.paused
-    }
-
-    /// Defers the release of a client ID until the queue is empty. Returns false if it is empty.
-    mutating func deferRelease(_ owner: OwnerAnnounceMessage, _ key: RetainQueueKey) -> Bool {
-        contains(key) && queues[key]?.owners.append(owner) != nil
-    }
-
-    /// Removes a queue that has become empty, and returns the client IDs to release.
-    mutating func removeIfEmpty(_ key: RetainQueueKey) -> [OwnerAnnounceMessage] {
-        guard let queue = queues[key], queue.committing.isEmpty, queue.waiters.isEmpty else {
-            return []
-        }
-        queues[key] = nil
-        return queue.owners
     }
 }

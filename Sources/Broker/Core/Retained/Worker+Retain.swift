@@ -15,59 +15,42 @@ extension Worker {
     /// topic is being committed.
     @inline(__always)
     func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        !retainOrder.isEmpty && isRetaining(message.topicName, queueKey(message, origin))
+        if retainOrder.isEmpty { return false }
+        let key = RetainQueueKey(message.publisherHash, origin)
+        return retainOrder.contains(hash.hash(message.topicName), key)
     }
 
-    private func isRetaining(_ topic: UnsafeRawBufferPointer, _ key: RetainQueueKey) -> Bool {
-        retainOrder.isCommitting(hash.hash(topic), key)
-    }
-
-    /// An outbox counts as a separate publisher: its messages are ordered only among themselves.
-    @inline(__always)
-    private func queueKey(
-        _ message: borrowing Message, _ origin: PublishOrigin
-    ) -> RetainQueueKey {
-        if case .outbox = origin {
-            return RetainQueueKey(publisherHash: message.publisherHash, isOutbox: true)
-        }
-        return RetainQueueKey(publisherHash: message.publisherHash, isOutbox: false)
-    }
-
-    /// Retains a message, or queues it behind the retained message that is being committed on its
+    /// Retains a message, or queues it behind the retained messages that are being committed on its
     /// topic. Returns false if so much is in flight that the publisher must be paused.
     @discardableResult
     func retain(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
-        let key = queueKey(message, origin)
-        let topicHash = hash.hash(message.topicName)
-        if retainOrder.isCommitting(topicHash, key) {
-            let record = message.record()
-            record.retain()
-            let parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
-            retainOrder.addWaiter(parked, topicHash, key)
+        let task = RetainTask(&message, origin, topicHash: hash.hash(message.topicName))
+        let previous = retainOrder.append(task)
+        if message.retain {
+            commitRetained(&message, task, after: previous)
         } else {
-            retainOrder.beginCommit(topicHash, key)
-            commitRetained(&message, origin, key, topicHash)
+            task.state = .ready
         }
-        return retainOrder.hasRoom(key)
+        return retainOrder.hasRoom(after: task)
     }
 
     private func commitRetained(
-        _ message: inout Message, _ origin: PublishOrigin, _ queue: RetainQueueKey,
-        _ topicHash: UInt64
+        _ message: inout Message, _ task: RetainTask, after previous: RetainTask?
     ) {
         let tenant = tenants.name(of: message.tenant)
         let topic = [UInt8](message.topicName)
-        let record = message.record()
-        let settings = tenants[message.tenant].pointee.settings
+        let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
         let expiry = message.remainingSeconds(messageTime)
         var command = RetainCommandEncoder()
-        var source: OutboxSource?
-        if case .outbox(let task) = origin { source = task.source }
-        let task = RetainTask(
-            record: record, origin: origin, queue: queue, topicHash: topicHash,
-            tenant: message.tenant)
+        var will: WillCondition?
+        if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
+            MessageRecord.markAsWill(record.mutableBytes)
+            will = WillCondition(
+                publisherHash: message.publisherHash, endedAt: endedAt,
+                dispatchedAt: message.publishedAt)
+        }
         if message.payload.isEmpty {
-            command.clear(tenant: tenant, topic: topic, source: source)
+            command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
             if nodeLoad.isDiskFull, !origin.isStored {
                 retainRefused(task, .diskFull)
@@ -80,19 +63,19 @@ extension Worker {
                     retainRefused(task, .retainRefused)
                     return
                 }
-                reserveRetained(task, settings)
+                reserveRetained(task, after: previous)
             }
             command.set(
                 tenant: tenant, topic: topic, record: RawSpan(_unsafeBytes: record.bytes),
                 expirySeconds: expiry ?? RetainCommandEncoder.never,
                 topicsMax: task.exhausted == .totalRetainTopics ? 0 : .max,
                 bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
-                source: source)
+                source: source, will: will)
         }
         let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
         let accepted = propose(.retain, key, .retain(task)) { $0.append(command.writer.bytes) }
         if !accepted {
-            releaseRetainedQuota(task)
+            task.releaseQuota(&tenants)
             retainRefused(task, .storeError)
         }
     }
@@ -111,28 +94,26 @@ extension Worker {
     /// Reserves quota for a retained message until its range has accounted for it. If the quota is
     /// exhausted, the message may only replace an existing retained message on its topic that is at
     /// least as large.
-    private func reserveRetained(_ task: RetainTask, _ settings: TenantSettings) {
-        if settings.totalRetainTopics != 0 {
+    private func reserveRetained(_ task: RetainTask, after previous: RetainTask?) {
+        let tenant = tenants[task.tenant]
+        // The message takes the place of the one before it, which has its own reservation.
+        let replaced = previous?.hasQuota == true ? previous : nil
+        if tenant.pointee.settings.totalRetainTopics != 0, replaced == nil {
             if take(.totalRetainTopics, 1, task.tenant) {
                 task.reservedTopics = 1
             } else {
                 task.exhausted = .totalRetainTopics
             }
         }
-        if settings.totalRetainMessageSpaceBytes != 0 {
-            if take(.totalRetainMessageSpaceBytes, task.record.count, task.tenant) {
-                task.reservedBytes = task.record.count
+        let growth = task.record.count - (replaced?.record.count ?? 0)
+        if tenant.pointee.settings.totalRetainMessageSpaceBytes != 0, growth > 0 {
+            if take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
+                task.reservedBytes = growth
             } else {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
             }
         }
-    }
-
-    private func releaseRetainedQuota(_ task: RetainTask) {
-        tenants.giveBack(.totalRetainTopics, task.reservedTopics, task.tenant)
-        tenants.giveBack(.totalRetainMessageSpaceBytes, task.reservedBytes, task.tenant)
-        task.reservedTopics = 0
-        task.reservedBytes = 0
+        task.hasQuota = task.exhausted == nil
     }
 
     private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {
@@ -146,7 +127,7 @@ extension Worker {
     }
 
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
-        releaseRetainedQuota(task)
+        task.releaseQuota(&tenants)
         switch status {
         case .unknown:
             reportRetainFailure(task)
@@ -157,25 +138,47 @@ extension Worker {
             } else {
                 finish(task.origin, .unknown)
             }
-            advanceRetained(task)
+            advanceRetained(task, .finished)
         case .unavailable: retainRefused(task, .storeError)
         case .done:
             let first = RetainResultDecoder.results(result)?.first
             let code = first?.code ?? .malformed
-            if code.isDone {
+            if code == .kept, case .outbox(let outbox) = task.origin {
+                willOutdated(task, outbox)
+            } else if code.isDone {
                 if code != .overtaken { reportRetained(task, code) }
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
-                if RetainOnlyPublisher.hasSent(task) {
-                    finish(task.origin, .noMatchingSubscribers)
-                } else {
-                    routeRecord(task.record, task.tenant, task.origin)
-                }
-                advanceRetained(task)
+                let isRouted = !RetainOnlyPublisher.hasSent(task)
+                if !isRouted { finish(task.origin, .noMatchingSubscribers) }
+                advanceRetained(task, isRouted ? .ready : .finished)
             } else {
                 if let resource = task.exhausted { reportExhausted(resource, task) }
                 retainRefused(task, .retainRefused)
             }
         }
+    }
+
+    /// Handles a will whose topic has a newer retained message. A will that was held back is
+    /// dropped, so that subscribers agree with the store. Any other is still delivered.
+    private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
+        let endedAt = outbox.connectionEndedAt ?? .zero
+        let isLate =
+            messageTime.milliseconds > endedAt.milliseconds + WorkerLimits.promptWillMilliseconds
+        guard isLate || outbox.ready?.willCause.lostEpoch != nil else {
+            return advanceRetained(task, .ready)
+        }
+        let message = Message(record: task.record.bytes, tenant: task.tenant)
+        let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
+        let cause = EventCause("the will is late, and its topic has a newer retained message")
+        let reason = DropReason.willSuppressed
+        countDrop(reason, kind: .willDistError, task.tenant) {
+            record(task.tenant, outbox.publisher.clientID, because: cause) {
+                .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
+            }
+        }
+        advanceRetained(task, .finished)
+        finishOutbox(outbox, .noMatchingSubscribers)
+        outboxFannedOut(outbox)
     }
 
     /// Handles a message that cannot be retained because a quota is exceeded or the disk is full.
@@ -197,15 +200,15 @@ extension Worker {
             }
         }
         switch task.origin {
-        case .none: routeRecord(task.record, task.tenant, task.origin)
+        case .none: advanceRetained(task, .ready)
         case .outbox where isRefused, .group where isRefused:
-            routeRecord(task.record, task.tenant, task.origin)
+            advanceRetained(task, .ready)
         case .outbox, .session, .batch, .group, .admin:
             finish(
                 task.origin,
                 .refused(isRefused ? .quotaExceeded : .implementationSpecificError))
+            advanceRetained(task, .finished)
         }
-        advanceRetained(task)
     }
 
     private func reportRetainFailure(_ task: RetainTask) {
@@ -238,30 +241,19 @@ extension Worker {
         }
     }
 
-    private func routeRecord(_ block: SharedBlock, _ tenant: TenantSlot, _ origin: PublishOrigin) {
-        var message = Message(record: block.bytes, tenant: tenant, block: block)
-        route(&message, origin)
-    }
-
-    /// Called when a topic's retained message is committed. Releases the publishes that waited for
-    /// it, up to the next retained one.
-    private func advanceRetained(_ task: RetainTask) {
-        retainOrder.endCommit(task.topicHash, task.queue)
-        while let parked = retainOrder.nextWaiter(task.topicHash, task.queue) {
+    /// Records the result of a commit, and routes the topic's messages up to the next open one.
+    private func advanceRetained(_ task: RetainTask, _ state: RetainTask.State) {
+        task.state = state
+        while let first = retainOrder.takeFirst(like: task) {
+            guard first.state == .ready else { continue }
             var message = Message(
-                record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            let isRetained = message.retain
-            if isRetained {
-                retain(&message, parked.origin)
-            } else {
-                route(&message, parked.origin)
-            }
-            parked.record.release()
-            if isRetained { break }
+                record: first.record.bytes, tenant: first.tenant, block: first.record)
+            if !cancel(message, first.origin) { route(&message, first.origin) }
         }
-        for publisher in retainOrder.takeResumable(task.queue) {
+        for publisher in retainOrder.takeResumable(after: task) {
             withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
         }
-        for owner in retainOrder.removeIfEmpty(task.queue) { freeClientID(of: owner) }
+        guard departures.hasWaitingForRoutes else { return }
+        for departure in departures.takeRouted(task.queue.publisherHash) { depart(departure) }
     }
 }

@@ -1,4 +1,5 @@
 import Base
+import Dist
 import KV
 
 /// Tracks until when this worker's routes are known to be complete, and holds the QoS 1 and 2
@@ -6,6 +7,7 @@ import KV
 ///
 /// A partitioned node does not learn of new subscriptions, and its `dist` replicas lose their
 /// leases. A publish routed then could miss a subscriber that has already received its SUBACK.
+/// While only some leases are missing, only the topics whose routes are in those ranges wait.
 ///
 /// Owned by one worker. `ParkedPublishes` bounds the bytes of the waiting publishes.
 struct RouteLease {
@@ -27,6 +29,11 @@ struct RouteLease {
     /// The latest time until which all keys have been leased. It stays valid when a range is split,
     /// because the first leader of the upper half assumes that every replica holds a lease.
     private var leasedUntil = Instant.zero
+    /// `rangeLeases` as of the last review. A publish that used a newer lease would overtake those
+    /// that the next review releases.
+    private var reviewedLeases: [RangeID: Instant] = [:]
+    /// Whether the last review may have ended the wait of some topics.
+    private var hasNewLease = false
     /// Oldest first.
     private var waiting: [(since: Instant, publish: ParkedPublish)] = []
 
@@ -52,14 +59,20 @@ struct RouteLease {
     /// keeps doing so until it has a replica of every range, each with a lease.
     mutating func review(_ client: RangeClient, node: NodeID, readTime: Instant) -> Bool {
         isReviewDue = false
-        if mapChanges != client.mapChanges {
+        hasNewLease = mapChanges != client.mapChanges
+        if hasNewLease {
             mapChanges = client.mapChanges
             // A node that has just joined learns of the ranges one by one.
             if !knowsInboxes { knowsInboxes = client.map.tiling(.inbox, .all) != nil }
             ranges = knowsInboxes ? client.map.tiling(.dist, .all) : nil
         }
         var until = ranges == nil ? Instant.zero : .distantFuture
-        for range in ranges ?? [] { until = min(until, rangeLeases[range.id] ?? .zero) }
+        for range in ranges ?? [] {
+            let lease = rangeLeases[range.id] ?? .zero
+            let before = reviewedLeases.updateValue(lease, forKey: range.id) ?? .zero
+            if before <= readTime, readTime < lease { hasNewLease = true }
+            until = min(until, lease)
+        }
         let queriesLeaders =
             client.map[.dist].contains { !$0.hasReplica(on: node) }
             || client.queriesLeadersForRoutes && until <= readTime
@@ -71,6 +84,18 @@ struct RouteLease {
     /// Records when the cache leases end, or `distantFuture` if the cache does not depend on any.
     mutating func limitCache(until: Instant) { checkAt = min(expiresAt, until) }
 
+    /// Whether every range that may hold routes for the message's topic is leased at `readTime`.
+    func covers(_ message: borrowing Message, at readTime: Instant) -> Bool {
+        guard let ranges else { return false }
+        let tenant = [UInt8](message.tenantName)
+        let key = DistKeys.exactKey(tenant: tenant, topic: [UInt8](message.topicName))
+        let wildcards = DistKeys.wildcardBounds(tenant: tenant)
+        return ranges.allSatisfy {
+            !$0.bounds.contains(key) && !$0.bounds.overlaps(wildcards)
+                || readTime < reviewedLeases[$0.id] ?? .zero
+        }
+    }
+
     // MARK: Waiting publishes
 
     mutating func hold(_ publish: ParkedPublish, _ timers: inout TimerWheel, now: Instant) {
@@ -78,11 +103,17 @@ struct RouteLease {
         if waiting.count == 1 { armTimer(&timers) }
     }
 
-    /// Returns all waiting publishes if the lease is valid at `readTime`.
+    /// Returns the waiting publishes whose routes are leased at `readTime`. Follows each `review`.
     mutating func takeReleased(at readTime: Instant) -> [ParkedPublish] {
-        guard readTime < expiresAt, !waiting.isEmpty else { return [] }
-        defer { waiting = [] }
-        return waiting.map(\.publish)
+        guard readTime < expiresAt || hasNewLease, !waiting.isEmpty else { return [] }
+        var released: [ParkedPublish] = []
+        waiting = waiting.filter { _, publish in
+            let message = Message(record: publish.record.bytes, tenant: publish.tenant)
+            if readTime >= expiresAt, !covers(message, at: readTime) { return true }
+            released.append(publish)
+            return false
+        }
+        return released
     }
 
     /// Returns the publishes that have waited for `WorkerLimits.unleasedTimeMax`.

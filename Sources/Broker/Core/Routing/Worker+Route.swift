@@ -57,8 +57,6 @@ extension Worker {
         var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
         parked.publisherHash = message.publisherHash
         packetOrder.park(message.publisherHash)
-        parked.publisher = message.publisherHash
-        parking.addWaiting(message.publisherHash)
         routing.park(parked, behind: id)
         if let reading = input.reading, isRouteBacklogHigh {
             yieldToRoutes(sessions[reading])
@@ -107,7 +105,7 @@ extension Worker {
             parking.remove(parked)
             var message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            fanOut(&message, plan, parked.origin)
+            if !cancel(message, parked.origin) { fanOut(&message, plan, parked.origin) }
             endWait(of: parked)
         }
         plan.release()
@@ -117,11 +115,19 @@ extension Worker {
     func endWait(of parked: ParkedPublish) {
         parked.record.release()
         packetOrder.unpark(parked.publisherHash)
-        guard let publisher = parked.publisher, let waiting = parking.removeWaiting(publisher)
-        else {
-            return
+        guard departures.hasWaitingForRoutes else { return }
+        for task in departures.takeRouted(parked.publisherHash) { depart(task) }
+    }
+
+    /// Ends a publish that has waited, if it would now arrive out of order. Returns whether it did.
+    func cancel(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
+        if case .outbox(let task) = origin, origin.isWill, !isOutboxHome(task.publisher) {
+            // The next leader may have published the will, and admitted the next connection.
+            finish(origin, .refused(.implementationSpecificError))
+            return true
         }
-        for task in waiting.departures { depart(task) }
-        for owner in waiting.owners { freeClientID(of: owner) }
+        guard departures.isCancelled(origin) else { return false }
+        refuseUnrouted(message, origin, .storeError)
+        return true
     }
 }

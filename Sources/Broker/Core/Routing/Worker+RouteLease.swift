@@ -36,8 +36,8 @@ extension Worker {
             parking.remove(parked)
             var message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            route(&message, parked.origin)
-            parked.record.release()
+            if !cancel(message, parked.origin) { route(&message, parked.origin) }
+            endWait(of: parked)
         }
     }
 
@@ -53,13 +53,17 @@ extension Worker {
             metrics.publishesStale &+= 1
             return false
         }
+        if routeLease.covers(message, at: clock.readTime) { return false }
         let record = message.record()
         guard parking.admit(record) else {
             refuseUnrouted(message, origin, .resourceExhausted)
             return true
         }
         metrics.parked &+= 1
-        let parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
+        let parked = ParkedPublish(
+            record: record, origin: origin, tenant: message.tenant,
+            publisherHash: message.publisherHash)
+        packetOrder.park(message.publisherHash)
         routeLease.hold(parked, &timers, now: now)
         return true
     }
@@ -72,7 +76,7 @@ extension Worker {
             let message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             refuseUnrouted(message, parked.origin, .storeError)
-            parked.record.release()
+            endWait(of: parked)
         }
         routeLease.armTimer(&timers)
     }

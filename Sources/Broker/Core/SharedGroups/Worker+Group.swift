@@ -298,8 +298,11 @@ extension Worker {
     }
 
     func sendGroupCredit(_ message: GroupCreditMessage) {
-        _ = InboxKeys.routingKey(message.group).withRawSpan { key in
-            client.send(.groupCredit, .inbox, key: key, sendBuffer: sendBuffer) {
+        let key = InboxKeys.routingKey(message.group)
+        // During an owner resync, the credit must arrive ahead of this worker's response.
+        let leader = cluster.resyncLeader(at: key, client)
+        _ = key.withRawSpan { key in
+            client.send(.groupCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
                 message.encode(into: &$0)
             }
         }

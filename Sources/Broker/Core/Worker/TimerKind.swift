@@ -36,4 +36,6 @@ enum TimerKind: UInt32 {
     case outboxOutcome = 36
     /// Judges whether delayed publishes harm other subscribers.
     case delayReview = 37
+    /// A connection may have missed the notice that the will before it has been published.
+    case earlierWill = 40
 }

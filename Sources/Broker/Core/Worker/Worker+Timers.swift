@@ -67,6 +67,8 @@ extension Worker {
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
             withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }
+        case .earlierWill:
+            withSession(SessionRef(token: due.token)) { queryEarlierWill($0) }
         case .input:
             withSession(SessionRef(token: due.token)) { inputTimerFired($0) }
         case .output:

@@ -72,10 +72,7 @@ package final class Worker<Port: WorkerPort> {
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.
     var timeoutsDeferredUntil = Instant.zero
     var evictions = EvictionQueue()
-    /// Closed connections that still own their client IDs, by connection token. Either the inbox
-    /// has not confirmed the detach, or an earlier publish is unfinished. An owner resync announces
-    /// them. Bounded by the pending operations and retries.
-    var departing: [UInt64: OwnerAnnounceMessage] = [:]
+    var departures = Departures()
 
     // Incoming publishes.
     var publisherNames = PublisherNames()
@@ -117,13 +114,12 @@ package final class Worker<Port: WorkerPort> {
 
     // Persistent sessions.
     let inserts = InsertBatches()
-    /// Inserts that `client` refused in this turn.
-    var refusedInserts: [InsertTask] = []
     /// A buffer that is reused for each message, and empty between messages.
     var receiverList: [StoredReceiver] = []
     var acknowledging = AcknowledgingSessions()
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues = OutboxDispatchQueues(keptMax: WorkerLimits.outboxQueuesMax)
+    var wills: WillDispatch
 
     // Shared groups.
     var groupOrder: GroupOrder
@@ -163,6 +159,7 @@ package final class Worker<Port: WorkerPort> {
         fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
+        wills = WillDispatch(startedAt: parts.wallTime)
         admin.attach(to: self)
         client.splitter = self
         startBalancer()
@@ -224,7 +221,6 @@ package final class Worker<Port: WorkerPort> {
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
         drainCompletions()
-        if !refusedInserts.isEmpty { failRefusedInserts() }
         reviewInputGates()
         let isReplaying = replays.hasWaitingForTurn && advanceReplays()
         flushAcknowledgements()
@@ -237,11 +233,13 @@ package final class Worker<Port: WorkerPort> {
         if cleanBackpressure.hasDue { sendDueAcknowledgements() }
         routing.confirmPatches(sendBuffer)
         queryNewTopics()
+        if client.streams.nextDeadline <= now { reviewStreams() }
+        if !departures.isEmpty { advanceDepartures() }
         client.flush(sendBuffer, now: now)
         acknowledging.endTurn()
         if tenants.hasUnpublishedUsage { tenants.publishUsage(to: nodeLoad) }
         output.settleAll()
-        return hasMore || isReplaying || !refusedInserts.isEmpty || canResumeRouteWaiters
+        return hasMore || isReplaying || !operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges && pausedPublishers.hasRangeWithRoom(in: client)
             || !evictions.isEmpty && evictions.needsTurn(sessions, now: now)
             || groupOrder.hasFreedOutboxes
@@ -254,7 +252,7 @@ package final class Worker<Port: WorkerPort> {
             largePackets.nextReview, input.mail.nextReview,
             input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
             fanOuts.stored.windows.nextDeadline(now: now),
-            host.nextDeadline(now: now, wallTime: wallTime))
+            min(departures.nextDeadline, host.nextDeadline(now: now, wallTime: wallTime)))
     }
 
 }

@@ -98,10 +98,20 @@ package enum WorkerLimits {
     /// The maximum total bytes of messages that are being returned to group inboxes. Beyond this, a
     /// full inbox drops and counts them.
     package static let groupReturnBytesMax = 256 << 20
-    /// The maximum number of one session's retained publishes that are being committed at once,
-    /// each on a different topic, and the maximum number of publishes that wait for them.
+    /// The number and bytes of one session's publishes that are being retained, or wait behind
+    /// such a publish, at which it is paused.
     package static let retainingMax = 1_024
-    package static let retainWaitersMax = 64
+    package static let retainingBytesMax = 1 << 20
+    /// While a tenant has this multiple of those limits on a worker, they are divided by the second
+    /// number for each of its sessions.
+    package static let retainingTenantFactor = 4
+    package static let retainingCrowdedDivisor = 128
+    /// How long closed connections wait for other workers to confirm their messages. A node that
+    /// does not respond is fenced before that. A node that is stopping does not wait for a fence.
+    package static let roundTimeout = Duration.seconds(30)
+    package static let drainRoundTimeout = Duration.milliseconds(500)
+    /// A will counts as held back this many milliseconds after the end of its connection.
+    package static let promptWillMilliseconds: UInt64 = 500
     /// How much of a persistent session's queue its inbox may push ahead: the minimum, and the
     /// maximum for a client that acknowledges quickly (`SendPacer`).
     package static let pushCreditMessages = 1_024

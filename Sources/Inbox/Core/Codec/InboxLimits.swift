@@ -29,6 +29,10 @@ package enum InboxLimits {
     /// The bytes of mail to one worker in one turn above which QoS 0 messages are no longer pushed
     /// to that worker's sessions.
     package static let unloggedMailMax = 128 << 20
+    /// The bytes of QoS 0 messages that wait for the first credit of their connections, in a range
+    /// and for one connection.
+    package static let earlyPushBytesMax = 16 << 20
+    package static let earlyPushConnectionBytes = 1 << 20
 
     /// The maximum number of claimants waiting for one client ID. A further claimant displaces the
     /// oldest one.

@@ -280,6 +280,7 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     package var source: OutboxSource
     /// The message is a will, so its expiry interval and publication time start now.
     package var isWill: Bool
+    package var willCause = WillCause.unknown
     package var record: [UInt8]
     package init(publisher: SessionName, source: OutboxSource, isWill: Bool, record: [UInt8]) {
         self.publisher = publisher
@@ -291,9 +292,10 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> OutboxReadyMessage? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
-        let message = OutboxReadyMessage(
+        var message = OutboxReadyMessage(
             publisher: SessionName(&fields), source: OutboxSource(&fields), isWill: fields.flag(),
             record: fields.bytes32())
+        message.willCause = .decode(&fields)
 
         return fields.isComplete ? message : nil
     }

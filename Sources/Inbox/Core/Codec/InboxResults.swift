@@ -39,6 +39,8 @@ package struct AttachResult: Equatable, Sendable {
     /// Whether the session is persistent. If false, the range stores only the will and never pushes
     /// an entry.
     package var isStored = false
+    /// The outbox holds the will of an earlier connection, which this one must not overtake.
+    package var hasEarlierWill = false
     package var incarnation: UInt64 = 0
     /// The sequence number that the next entry will get.
     package var nextSequence: UInt64 = 0
@@ -65,6 +67,7 @@ package struct AttachResult: Equatable, Sendable {
             result.isSessionPresent = flags & 1 != 0
             result.isStored = flags & 2 != 0
             result.hasMoreSubscriptions = flags & 4 != 0
+            result.hasEarlierWill = flags & 8 != 0
             result.incarnation = fields.u64()
             result.nextSequence = fields.u64()
             result.sentThrough = fields.u64()
@@ -78,8 +81,8 @@ package struct AttachResult: Equatable, Sendable {
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.append(
-            (isSessionPresent ? 1 : 0) | (isStored ? 2 : 0) | (hasMoreSubscriptions ? 4 : 0))
+        let flags: UInt8 = (isSessionPresent ? 1 : 0) | (isStored ? 2 : 0)
+        writer.append(flags | (hasMoreSubscriptions ? 4 : 0) | (hasEarlierWill ? 8 : 0))
         writer.append(bigEndian: incarnation)
         writer.append(bigEndian: nextSequence)
         writer.append(bigEndian: sentThrough)

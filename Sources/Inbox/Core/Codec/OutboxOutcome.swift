@@ -15,6 +15,11 @@ package struct OutboxOutcome: Equatable, Sendable {
         case refused = 2
     }
 
+    /// From `ClusterVersion.isolation` on, a query for this packet ID is about the wills in the
+    /// outbox, and `willsPublished` reports that none is left.
+    package static let willPacketID: UInt16 = 0
+    package static let willsPublished = OutboxOutcome(sequence: 0, state: .accepted)
+
     /// The sequence number of the outbox entry.
     package var sequence: UInt64
     package var state: State

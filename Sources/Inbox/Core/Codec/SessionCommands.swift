@@ -121,6 +121,7 @@ package struct DetachCommand: Equatable, Sendable {
     package var sentThrough: UInt64
     /// If not 0, the node is shutting down: the will waits this long for the client to reconnect.
     package var postponeWillSeconds: UInt16 = 0
+    package var willCause = WillCause.unknown
 
     package init(
         session: SessionName, ownerEpoch: OwnerEpoch, reason: DetachReason,
@@ -140,7 +141,9 @@ package struct DetachCommand: Equatable, Sendable {
         writer.append(expirySeconds == nil ? 0 : 1)
         writer.append(bigEndian: expirySeconds ?? 0)
         writer.append(bigEndian: sentThrough)
-        if postponeWillSeconds != 0 { writer.append(bigEndian: postponeWillSeconds) }
+        guard postponeWillSeconds != 0 || willCause != .unknown else { return }
+        writer.append(bigEndian: postponeWillSeconds)
+        willCause.encode(into: &writer)
     }
 
     init(_ fields: inout FieldReader) {
@@ -153,6 +156,7 @@ package struct DetachCommand: Equatable, Sendable {
         expirySeconds = hasExpiry ? seconds : nil
         sentThrough = fields.u64()
         if fields.remaining > 0 { postponeWillSeconds = fields.u16() }
+        willCause = .decode(&fields)
     }
 }
 

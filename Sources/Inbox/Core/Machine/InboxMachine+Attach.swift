@@ -25,10 +25,16 @@ extension InboxMachine {
         result.isSessionPresent = isStored && !command.cleanStart
         if index >= 0 {
             settleWillAtTakeover(index, command, position, output)
+            reportDropped(
+                index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch),
+                output)
             if isStored, command.cleanStart {
                 result.discardedSubscriptions = sessions[index].pointee.subscriptionCount
                 endSession(index, position, output)
             }
+            result.hasEarlierWill =
+                position.version >= .isolation
+                && sessions[index].pointee.extras?.hasWillInOutbox == true
         }
         result.isStored = command.expirySeconds > 0 || result.isSessionPresent
         let isTracked = command.isTracked && position.version >= .isolation
@@ -133,7 +139,14 @@ extension InboxMachine {
     }
 
     func detach(_ command: DetachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
+        guard command.willCause == .unknown || position.version >= .isolation else {
+            return output.result.append(status: .malformed)
+        }
         let index = find(command.session)
+        if index >= 0, let extras = sessions[index].pointee.extras, extras.awaitsDetach {
+            extras.awaitsDetach = false
+            pumpOutbox(index, output)
+        }
         guard index >= 0, sessions[index].pointee.kind != .residue else {
             return output.result.append(status: .noSession)
         }
@@ -144,6 +157,7 @@ extension InboxMachine {
         if session.pointee.kind == .stored, let seconds = command.expirySeconds {
             session.pointee.expirySeconds = seconds
         }
+        session.pointee.extras?.will?.cause = command.willCause
         if command.postponeWillSeconds != 0 {
             postponeWill(index, seconds: command.postponeWillSeconds)
         }
@@ -164,6 +178,9 @@ extension InboxMachine {
         let isStored = session.pointee.kind == .stored
         setAttached(index, nil)
         session.pointee.pusher = nil
+        reportDropped(
+            index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch), output
+        )
         if isStored { recordSent(index, through: sentThrough) }
         let will = settleWillAtDetach(index, reason, position, output)
         let hasEnded = !isStored || session.pointee.expirySeconds == 0
@@ -244,11 +261,18 @@ extension InboxMachine {
         }
         if sessions[index].pointee.extras?.will != nil {
             if command.publishesWill {
+                if leaderTerm != nil, sessions[index].pointee.connection >= 0 {
+                    extras(index).awaitsDetach = true
+                    extras(index).emittedAt = time.milliseconds
+                }
                 publishWill(index, position, output)
             } else {
                 discardWill(index, output)
             }
         }
+        reportDropped(
+            index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch), output
+        )
         if kind == .stored { endSession(index, position, output) }
         setKind(index, .residue)
         setAttached(index, nil)

@@ -106,6 +106,9 @@ extension InboxMachine {
             return hadIntents
         }
         reportDropped(index, .nodeLost, 1, output)
+        if position.version >= .isolation {
+            session.pointee.extras?.will?.cause = .nodeLost(connection.epoch)
+        }
         // It is unknown which entries were sent, so assume that all of them were.
         _ = disconnect(
             index, .connectionLost, sentThrough: session.pointee.nextSequence - 1, position, output)

@@ -113,11 +113,12 @@ extension InboxMachine {
     /// Appends an outbox entry that holds either its record or the number of the will whose row
     /// holds the record.
     ///
-    /// Value: version u8, will number u64 (0: the record follows), bytes u32, record.
+    /// Value: version u8, will number u64 (0: the record follows), bytes u32, then the record or
+    /// the `WillCause`.
     @discardableResult
     func appendOutbox(
         _ index: Int32, willNumber: UInt64, byteCount: UInt32, record: UnsafeRawBufferPointer?,
-        _ position: ApplyPosition, _ output: MachineOutput
+        cause: WillCause = .unknown, _ position: ApplyPosition, _ output: MachineOutput
     ) -> UInt64 {
         let extras = extras(index)
         // After a recovery, skip ahead: receivers may have seen sequence numbers that the range has
@@ -134,32 +135,26 @@ extension InboxMachine {
         value.append(bigEndian: willNumber)
         value.append(bigEndian: byteCount)
         if let record { value.append(record) }
+        cause.encode(into: &value)
         insert(output)
         extras.outbox.append(
-            .init(sequence: sequence, willNumber: willNumber, byteCount: byteCount))
+            .init(sequence: sequence, willNumber: willNumber, byteCount: byteCount, cause: cause))
         addWork(index)
         guard leaderTerm != nil else { return sequence }
         let isNext = extras.emittedThrough + 1 == sequence || extras.outbox.count == 1
         if let record, isNext, !extras.isReadingOutbox,
-            isWithinWindow(sequence, of: extras)
+            extras.isWithinWindow(sequence)
         {
-            emitOutbox(index, sequence, isWill: false, record, output)
+            emitOutbox(index, sequence, will: nil, record, output)
         } else {
             pumpOutbox(index, output)
         }
         return sequence
     }
 
-    /// Whether `sequence` is close enough to the oldest pending entry for the receivers'
-    /// deduplication windows to cover both.
-    private func isWithinWindow(_ sequence: UInt64, of extras: SessionExtras) -> Bool {
-        guard let oldest = extras.outbox.first?.sequence else { return true }
-        return sequence - oldest < UInt64(InboxLimits.outboxWindow)
-    }
-
     /// Sends an entry to the home worker for fan-out.
     private func emitOutbox(
-        _ index: Int32, _ sequence: UInt64, isWill: Bool, _ record: UnsafeRawBufferPointer,
+        _ index: Int32, _ sequence: UInt64, will: WillCause?, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
     ) {
         let extras = extras(index)
@@ -173,8 +168,9 @@ extension InboxMachine {
             writer.append(InboxLimits.formatVersion)
             name.encode(into: &writer)
             source.encode(into: &writer)
-            writer.append(isWill ? 1 : 0)
+            writer.append(will == nil ? 0 : 1)
             writer.append(bytes32: record)
+            will?.encode(into: &writer)
 
         }
     }
@@ -182,10 +178,10 @@ extension InboxMachine {
     /// Reads the entries that are within the window and have not been sent yet.
     func pumpOutbox(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
-            !extras.isReadingOutbox
+            !extras.isReadingOutbox, !extras.awaitsDetach
         else { return }
         let entries = extras.outbox.prefix(InboxLimits.outboxWindow).filter {
-            $0.sequence > extras.emittedThrough && isWithinWindow($0.sequence, of: extras)
+            $0.sequence > extras.emittedThrough && extras.isWithinWindow($0.sequence)
         }
         guard !entries.isEmpty else { return }
         var keys: [[UInt8]] = []
@@ -216,7 +212,7 @@ extension InboxMachine {
             guard let value, value.count >= head else { return }
             value.withUnsafeBytes {
                 emitOutbox(
-                    index, entry.sequence, isWill: entry.willNumber > 0,
+                    index, entry.sequence, will: entry.willNumber > 0 ? entry.cause : nil,
                     UnsafeRawBufferPointer(rebasing: $0[head...]), output)
             }
         }
@@ -252,6 +248,7 @@ extension InboxMachine {
             if entry.willNumber > 0 {
                 beginKey(index, .will, entry.willNumber)
                 delete(output)
+                if !extras.hasWillInOutbox { reportWillsPublished(index, output) }
             }
             if sequence + 1 == extras.outboxNext { putCounters(index, output) }
         }
@@ -324,6 +321,7 @@ extension InboxMachine {
         _ index: Int32, _ extras: SessionExtras, _ output: MachineOutput
     ) {
         extras.emittedThrough = 0
+        extras.awaitsDetach = false
         extras.emittedAt = time.milliseconds
         pumpOutbox(index, output)
     }
@@ -351,6 +349,13 @@ extension InboxMachine {
 }
 
 extension SessionExtras {
+    /// Whether `sequence` is close enough to the oldest pending entry for the receivers'
+    /// deduplication windows to cover both.
+    fileprivate func isWithinWindow(_ sequence: UInt64) -> Bool {
+        guard let oldest = outbox.first?.sequence else { return true }
+        return sequence - oldest < UInt64(InboxLimits.outboxWindow)
+    }
+
     /// Returns the index of a packet ID in `inbound`, or the index at which to insert it.
     func inboundIndex(_ packetID: UInt16) -> Int {
         var low = 0

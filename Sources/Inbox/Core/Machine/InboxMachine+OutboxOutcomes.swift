@@ -71,6 +71,11 @@ extension InboxMachine {
             if inbound.refusal == .refused { outcome.state = .refused }
             if extras.isInOutbox(inbound.sequence) { outcome.state = .pending }
         }
+        if packetID == OutboxOutcome.willPacketID, index >= 0,
+            sessions[index].pointee.extras?.hasWillInOutbox == true
+        {
+            outcome.state = .pending
+        }
         output.respond(ticket) { writer in
             writer.append(status: .ok)
             outcome.encode(into: &writer)
@@ -86,6 +91,8 @@ extension SessionExtras {
 
     /// Packet ids that wait for their PUBREL.
     var openPacketIDs: [UInt16] { inbound.filter { $0.refusal != .refused }.map(\.packetID) }
+
+    var hasWillInOutbox: Bool { outbox.contains { $0.willNumber > 0 } }
 
     func isInOutbox(_ sequence: UInt64) -> Bool {
         outbox.first { $0.sequence >= sequence }?.sequence == sequence

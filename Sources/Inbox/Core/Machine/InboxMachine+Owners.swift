@@ -18,7 +18,7 @@ extension InboxMachine {
             owners.address(of: owner) == claim.address
         {
             grant(owner, ticket, output)
-        } else if claim.bindsPrincipal, !isOwnerPrincipal(claim.principal, owner) {
+        } else if claim.bindsPrincipal, !claim.principal.elementsEqual(owners.principal(owner)) {
             respond(ticket, .notAuthorised, output)
         } else {
             wait(for: owner, claim, ticket, output)
@@ -35,10 +35,6 @@ extension InboxMachine {
             return true
         }
         return principal.withUnsafeBytes { equal($0, session.pointee.bytes.principal) }
-    }
-
-    private func isOwnerPrincipal(_ principal: [UInt8], _ owner: Int32) -> Bool {
-        principal.withUnsafeBytes { equal($0, owners.principal(owner)) }
     }
 
     private func findOwner(_ session: SessionName) -> Int32 {
@@ -111,6 +107,12 @@ extension InboxMachine {
             let session = sessions[record]
             result.hasStoredSession = session.pointee.kind == .stored
             result.hasRecord = result.hasStoredSession || session.pointee.extras?.will != nil
+            // The attach then tells the connection to wait for the will.
+            if session.pointee.extras?.hasWillInOutbox == true,
+                output.sendBuffer.versions.active >= .isolation
+            {
+                result.hasRecord = true
+            }
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
             result.sentThrough = sentThrough(record)
@@ -180,6 +182,28 @@ extension InboxMachine {
         if owner >= 0 { return owner }
         let record = find(session)
         return record < 0 ? -1 : adoptLoggedOwner(record, session)
+    }
+
+    /// Tells the connection that has attached behind a will that it may publish.
+    func reportWillsPublished(_ record: Int32, _ output: MachineOutput) {
+        guard leaderTerm != nil, output.sendBuffer.versions.active >= .isolation else { return }
+        let owner = findOwner(name(record))
+        guard owner >= 0, owners[owner].pointee.epoch == sessions[record].pointee.ownerEpoch
+        else { return }
+        output.sendBuffer.send(.outboxOutcome, to: owners.address(of: owner)) { writer in
+            writer.append(bigEndian: owners[owner].pointee.token)
+            OutboxOutcome.willsPublished.encode(into: &writer)
+        }
+    }
+
+    /// The connection of a record according to the replicated state, if it has one.
+    func pushTarget(_ record: Int32) -> EarlyPushes.Target? {
+        let session = sessions[record]
+        guard session.pointee.connection >= 0 else { return nil }
+        let connection = connections[pointer: session.pointee.connection]
+        return EarlyPushes.Target(
+            address: connection.pointee.address, token: connection.pointee.token,
+            ownerEpoch: session.pointee.ownerEpoch)
     }
 
     /// Responds to a query for the owner of a client ID.

@@ -13,8 +13,8 @@ extension InboxMachine {
             guard (try? reader.readUInt16(key)) != nil, let area = try? reader.readUInt8(key) else {
                 return value.byteCount
             }
-            // A split copies shared bodies outside the log. A replica whose copy arrives after the
-            // last receiver has acknowledged the message keeps a body that nothing refers to.
+            // A split copies shared bodies outside the log, so each replica has them at another
+            // index.
             if area == InboxKeys.bodyArea { return nil }
             guard area == InboxKeys.sessionArea, (try? reader.skipKeyString(key)) != nil,
                 (try? reader.skipKeyString(key)) != nil,

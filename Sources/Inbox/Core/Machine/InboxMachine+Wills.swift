@@ -34,6 +34,11 @@ extension InboxMachine {
         _ output: MachineOutput
     ) {
         guard let will = sessions[index].pointee.extras?.will else { return }
+        if sessions[index].pointee.connection >= 0, position.version >= .isolation {
+            // The client is back before the sweep of its fenced node has reached it.
+            let old = connections[pointer: sessions[index].pointee.connection].pointee
+            if isFenced(old) { extras(index).will?.cause = .nodeLost(old.epoch) }
+        }
         let isDue =
             will.isPostponed
             ? !command.principal.elementsEqual(sessions[index].pointee.bytes.principal)
@@ -123,7 +128,8 @@ extension InboxMachine {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
         extras.will = nil
         appendOutbox(
-            index, willNumber: will.number, byteCount: will.byteCount, record: nil, position,
+            index, willNumber: will.number, byteCount: will.byteCount, record: nil,
+            cause: will.cause, position,
             output)
     }
 

@@ -77,8 +77,8 @@ final class CommandBatch {
     }
 
     /// Removes the commands of a waiting batch that have timed out, and returns their tokens.
-    func expire(keeping isKept: (UInt64) -> Bool) -> [UInt64] {
-        isOverdue = true
+    func expire(isOverdue: Bool, keeping isKept: (UInt64) -> Bool) -> [UInt64] {
+        self.isOverdue = isOverdue
         let all = tokens
         let old = bytes.array
         tokens.removeAll(keepingCapacity: true)

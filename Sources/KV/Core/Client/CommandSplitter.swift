@@ -1,7 +1,7 @@
 import Base
 
 /// Divides commands that touch several keys when their range is split, so that each part gets its
-/// share, and exempts commands from their timeout.
+/// share, and says when commands time out.
 ///
 /// Called on the client's loop while the client redistributes or expires its pending batches.
 package protocol CommandSplitter: AnyObject {
@@ -10,9 +10,18 @@ package protocol CommandSplitter: AnyObject {
     /// The first share keeps the token; the others get new ones.
     func cut(_ command: RawSpan, token: UInt64?, into parts: [KeyBounds]) -> [SplitCommand]?
 
-    /// Whether a command waits for its range without a timeout. This is for a command that its
-    /// sender would retry behind later commands, which it must precede.
-    func waitsWithoutTimeout(_ token: UInt64) -> Bool
+    func timeout(of token: UInt64) -> CommandTimeout
+}
+
+/// When a command that cannot be proposed fails.
+package enum CommandTimeout: Sendable {
+    /// After `RangeLimits.unproposedTimeMax`.
+    case own
+    /// Likewise, and together with any earlier such command to its range. It would otherwise
+    /// overtake the repetition of that command.
+    case shared
+    /// Its sender would retry it behind later commands, which it must precede.
+    case never
 }
 
 /// The share of a command that goes to one part of a split range.

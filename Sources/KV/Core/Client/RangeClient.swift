@@ -52,6 +52,7 @@ package final class RangeClient {
     /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
     var queries = QueryTable()
+    package var streams = StreamTable()
     /// The number of ordered messages sent so far.
     private var ordered: UInt64 = 0
     /// Empty batches kept for reuse.
@@ -281,8 +282,20 @@ package final class RangeClient {
         routes.joined().filter { !$0.inFlight.isEmpty || !$0.waiting.isEmpty }.map(\.descriptor.id)
     }
 
+    /// No command to the store that was proposed before this time can still be applied.
+    package func oldestPendingCommand(_ store: StoreKind) -> Instant {
+        routes[Int(store.rawValue)].reduce(.distantFuture) {
+            min($0, ($1.inFlight.first ?? $1.waiting.first)?.createdAt ?? .distantFuture)
+        }
+    }
+
+    /// Whether a command that has completed as `unknown` can still be applied.
+    package func hasAbandonedCommands(_ store: StoreKind) -> Bool {
+        routes[Int(store.rawValue)].contains { $0.inFlight.first?.isAbandoned == true }
+    }
+
     /// When `tick` should next be called. May be too early, but is never too late.
-    package var nextDeadline: Instant { min(queries.retryAt, wakeAt) }
+    package var nextDeadline: Instant { min(min(queries.retryAt, wakeAt), streams.nextDeadline) }
 
     /// Retries requests without a response and fails those that have timed out.
     package func tick(now: Instant, completions: CompletionList) {
@@ -316,10 +329,20 @@ package final class RangeClient {
     private func expireWaiting(
         of route: ClientRoute, _ now: Instant, _ completions: CompletionList
     ) {
+        var hasGap = false
         for batch in route.waiting where !batch.isOverdue {
-            guard batch.createdAt + RangeLimits.unproposedTimeMax <= now else { break }
+            let isDue = batch.createdAt + RangeLimits.unproposedTimeMax <= now
+            guard isDue || hasGap else { break }
             let byteCount = batch.bytes.count
-            let expired = batch.expire { splitter?.waitsWithoutTimeout($0) == true }
+            let expired = batch.expire(isOverdue: isDue) { token in
+                switch splitter?.timeout(of: token) ?? .own {
+                case .own: return !isDue
+                case .never: return true
+                case .shared:
+                    hasGap = true
+                    return false
+                }
+            }
             for token in expired { completions.append(token: token, .unavailable) }
             route.waitingCommands -= expired.count
             route.waitingBytes -= byteCount - batch.bytes.count

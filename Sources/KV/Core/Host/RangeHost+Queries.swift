@@ -137,6 +137,19 @@ extension RangeHost {
             let whole = bytes.extracting(reader.offset..<reader.end)
             var inner = ByteReader(whole)
             let message = try MachineMessage(whole, reader: &inner)
+            if message.serial.isStreamed {
+                let knowsSessions = replica.ownerResync.map {
+                    (isShared(replica) ? nodeRegistry.alive : [address.node])
+                        .allSatisfy($0.isComplete)
+                }
+                guard replica.isLeading, knowsSessions ?? true,
+                    message.isAccepted(by: replica, from: item.from)
+                else { return passOn(kind, message, whole, by: item.from) }
+                if message.isMarker(in: whole) {
+                    return MachineMessage.respond(
+                        to: item.from, whole, isAccepted: true, leader: address, sendBuffer)
+                }
+            }
             // An empty key addresses this range itself, whatever its current boundaries are.
             let isForRange =
                 message.key.isEmpty
@@ -144,7 +157,9 @@ extension RangeHost {
             let wantsLeader = kind.isForLeader && !message.key.isEmpty
             // Check this even if the message is only forwarded: the next leader does not know which
             // messages this one received.
-            if isForRange, kind.isOrderedOnce, replica.isOvertaken(message, by: item.from) {
+            if isForRange, kind.isOrderedOnce, !message.serial.isStreamed,
+                replica.isOvertaken(message, by: item.from)
+            {
                 metrics.qos0Lost += 1
                 return
             }

@@ -119,8 +119,8 @@ extension RangeHost {
         replica.installedIndex = state.logIndex
         if hasMoved { return openArrived(replica) }
         if let old = replicaByID[state.descriptor.id] {
-            detach(old)
             swap(&replica.queue, &old.queue)
+            detach(old)
             replica.clock = old.clock
         }
         begin(replica)
@@ -152,6 +152,14 @@ extension RangeHost {
         replicas.removeAll { $0 === old }
         replicaByID[range] = nil
         homeChanges += 1
+        // The senders of QoS 0 messages repeat only those that come back.
+        old.isLeading = false
+        while !old.queue.isEmpty {
+            old.queue.beginTurn()
+            guard let item = old.queue.next(), item.kind == .message else { continue }
+            let kind = payload(of: item, old).first
+            if kind == MessageKind.inboxUnlogged.rawValue { deliver(item, old) }
+        }
     }
 
     // MARK: Membership, and checkpoints for snapshots

@@ -27,7 +27,8 @@ package struct LaneID: Hashable, Comparable, Sendable {
 ///   56 command: key length u32 | routing key | command length u32 | command bytes      ...
 /// ```
 /// In place of the time, the proposer sends the cluster version that its commands may need. The
-/// leader sets the time when it appends the entry.
+/// leader sets the time when it appends the entry. From `ClusterVersion.isolation` on, the top bit
+/// of the time says that the leader's machine is full; see `RangeMachine.isFull`.
 package struct CommandEnvelope: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
     package static let headBytes = 56
@@ -81,6 +82,16 @@ package struct CommandEnvelope: Equatable, Sendable {
         number = try reader.readUInt64(bytes)
         time = WallTime(milliseconds: try reader.readUInt64(bytes))
         count = Int(try reader.readUInt32(bytes))
+    }
+
+    private static var fullBit: UInt64 { 1 << 63 }
+
+    var isLeaderFull: Bool { time.milliseconds & Self.fullBit != 0 }
+
+    /// The value that a leader writes into the time field.
+    static func timeField(_ time: WallTime, of leader: RangeReplica) -> WallTime {
+        guard leader.version >= .isolation, leader.machine.isFull else { return time }
+        return WallTime(milliseconds: time.milliseconds | fullBit)
     }
 
     /// The cluster version in a proposal whose time the leader has not set yet.

@@ -68,6 +68,18 @@ package enum RangeLimits {
     /// The most senders whose newest message a replica remembers. At this limit it forgets all of
     /// them.
     package static let authorsMax = 4_096
+    /// The bytes of QoS 0 messages that one worker holds for ranges without a leader. The second
+    /// half is for tenants that hold less than `heldMessageTenantBytes`.
+    package static let heldMessageBytesMax = 32 << 20
+    package static let heldMessageTenantBytes = 256 << 10
+    /// What a held message counts in addition to its body.
+    package static let heldMessageOverhead = 128
+    /// QoS 0 messages are dropped once their range has had no leader for this long.
+    package static let heldMessageTimeMax: Duration = .seconds(10)
+    /// How long a `MessageStream` waits for the response to a marker, and by how much the pause
+    /// between its attempts grows.
+    package static let streamMarkerTimeout: Duration = .seconds(3)
+    package static let streamRetryStep: Duration = .milliseconds(2)
     /// The duration of a read lease, measured from the sending of the request; the margin that the
     /// leader adds for clock drift; and the interval at which the holder renews it.
     package static let leaseTime: Duration = .seconds(1)

@@ -58,7 +58,9 @@ extension DropReason {
                 "the shared group has no members left, or its queue is full", "SessionInboxSize",
                 "SessionQueueBytes")
         case .willSuppressed:
-            EventCause("wills are discarded at shutdown", "NoLWTWhenServerShuttingDown")
+            EventCause(
+                "wills are discarded at shutdown, or a newer message is retained",
+                "NoLWTWhenServerShuttingDown")
         case .invalidTopic: EventCause("the topic is reserved: $SYS, $share or $oshare")
         case .retainRefused:
             EventCause(

@@ -1,0 +1,49 @@
+import Base
+import Policy
+
+/// A retained message that is being committed, or another message that waits behind one. It is
+/// matched against subscriptions afterwards.
+final class RetainTask {
+    enum State {
+        case committing
+        /// The message is routed as soon as the earlier ones of its topic are.
+        case ready
+        /// Its origin has an outcome, and it is not routed.
+        case finished
+    }
+
+    let record: SharedBlock
+    let origin: PublishOrigin
+    let queue: RetainQueueKey
+    let topicHash: UInt64
+    let tenant: TenantSlot
+    var state = State.committing
+    /// The publisher's next message on the topic; see `RetainOrdering`.
+    var next: RetainTask?
+    /// Tenant quota reserved for the message until its range has accounted for it.
+    var reservedTopics = 0
+    var reservedBytes = 0
+    /// The exhausted tenant resource, if any. The message may then only replace an existing one.
+    var exhausted: ResourceType?
+    /// Whether the command sets a message for which the quotas have room.
+    var hasQuota = false
+
+    init(_ message: inout Message, _ origin: PublishOrigin, topicHash: UInt64) {
+        record = message.record()
+        record.retain()
+        self.origin = origin
+        queue = RetainQueueKey(message.publisherHash, origin)
+        self.topicHash = topicHash
+        tenant = message.tenant
+    }
+
+    deinit { record.release() }
+
+    var isWill: Bool { origin.isWill }
+
+    func releaseQuota(_ tenants: inout TenantRegistry) {
+        tenants.giveBack(.totalRetainTopics, reservedTopics, tenant)
+        tenants.giveBack(.totalRetainMessageSpaceBytes, reservedBytes, tenant)
+        (reservedTopics, reservedBytes, hasQuota) = (0, 0, false)
+    }
+}

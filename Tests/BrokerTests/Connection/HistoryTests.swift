@@ -1,0 +1,148 @@
+import Base
+import KV
+import MQTT
+import Policy
+import Simulation
+import Testing
+
+@Suite("A client ID has one history")
+struct HistoryTests {
+    private func stage(nodes: Int = 1, _ settings: [String: String] = [:]) throws -> RigStage {
+        try RigStage(workers: nodes == 1 ? 3 : 1, settings: settings) {
+            $0.nodes = nodes
+            $0.hasDisk = true
+            $0.rangesPerStore = nodes == 1 ? 3 : 1
+            $0.lateMailPercent = 40
+            $0.versions = Array(repeating: .supported, count: nodes)
+        }
+    }
+
+    /// Connects with the will "offline", and publishes "online" to the same topic.
+    private func device(
+        _ stage: RigStage, _ name: String = "device", to worker: Int, qos: QoS = .atLeastOnce,
+        retain: Bool = true
+    ) -> RigClient {
+        let device = stage.client(name, to: worker) {
+            $0.will = WillMessage(
+                topic: Array("status".utf8), payload: Array("offline".utf8), qos: qos,
+                retain: retain)
+        }
+        device.publish("status", "online", qos: qos, retain: retain)
+        return device
+    }
+
+    private func retained(_ stage: RigStage, at worker: Int = 0) -> [String] {
+        let reader = stage.client("reader", to: worker)
+        _ = stage.subscribe(reader, "status")
+        stage.settle([reader]) { !reader.received.isEmpty }
+        return reader.received.map(\.payload)
+    }
+
+    @Test(
+        "subscribers see publishes and wills alternate through takeovers",
+        arguments: [QoS.atMostOnce, .atLeastOnce], [false, true])
+    func takeovers(qos: QoS, retain: Bool) throws {
+        let stage = try stage()
+        let watchers = [stage.client("clean", to: 1), stage.client("stored", to: 2, expiry: 60)]
+        for watcher in watchers { _ = stage.subscribe(watcher, "status") }
+        let read = { stage.rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.publishesIn) } }
+        for round in 1...8 {
+            let device = device(stage, to: round % 3, qos: qos, retain: retain)
+            stage.settle(watchers) { read() == round }
+            if round % 2 == 1 { device.cut() }
+        }
+        let history = (0..<15).map { $0 % 2 == 0 ? "online" : "offline" }
+        stage.settle(watchers) { watchers.allSatisfy { $0.received.count == history.count } }
+        for watcher in watchers { #expect(watcher.received.map(\.payload) == history) }
+        if retain { #expect(retained(stage) == ["online"]) }
+    }
+
+    @Test(
+        "the will of a dead node does not replace the status of the device's next connection",
+        arguments: ["device", "new-id"])
+    func failover(nextID: String) throws {
+        let stage = try stage(nodes: 3)
+        let hosts = stage.rig.rigWorkers.map(\.worker.host)
+        let victim = try #require(hosts.firstIndex { !$0.isLeading(.inbox, at: [0, 0]) })
+        let other = (victim + 1) % 3
+        let watcher = stage.client("watcher", to: other)
+        _ = stage.subscribe(watcher, "status")
+        let first = device(stage, to: victim)
+        stage.settle([first]) { first.sending.isEmpty }
+        stage.rig.kill(victim, losesPower: false)
+        let next = device(stage, nextID, to: other)
+        stage.settle([next, watcher]) { next.sending.isEmpty && stage.count(.willDisted) > 0 }
+        stage.pass([watcher], turns: 100)
+        #expect(watcher.received.last?.payload == "online")
+        #expect(retained(stage, at: other) == ["online"])
+    }
+
+    @Test(
+        "a slow subscriber of the will does not delay the next connection",
+        arguments: [0, 60] as [UInt32])
+    func slowSubscriber(expiry: UInt32) throws {
+        let stage = try stage(["SessionInboxSize": "8", "SlowConsumerTimeoutSeconds": "600"])
+        let slow = stage.client("slow", to: 1, expiry: expiry) { $0.properties.receiveMaximum = 1 }
+        _ = stage.subscribe(slow, "status")
+        let first = device(stage, to: 0)
+        for number in 0..<12 { first.publish("status", "\(number)", qos: .atLeastOnce) }
+        stage.pass([first], turns: 100)
+        try #require(!first.sending.isEmpty)
+        let next = stage.client("device", to: 2)
+        next.publish("other", "x", qos: .atLeastOnce)
+        stage.settle([next]) { next.sending.isEmpty }
+        stage.settle([slow]) { slow.received.count == 14 }
+        #expect(slow.received.last?.payload == "offline" && slow.isConnected)
+    }
+
+    @Test(
+        "no publish overtakes the repetition of one that has timed out",
+        arguments: [ProtocolVersion.v5, .v311], [QoS.atLeastOnce, .exactlyOnce])
+    func longOutage(version: ProtocolVersion, qos: QoS) throws {
+        let stage = try RigStage(workers: 2) { $0.rangesPerStore = 1 }
+        let hosts = stage.rig.rigWorkers.map(\.worker.host)
+        let home = try #require(hosts.firstIndex { $0.isLeading(.inbox, at: [0, 0]) })
+        let subscriber = stage.client("subscriber", to: home, expiry: 600)
+        _ = stage.subscribe(subscriber, "a")
+        let publisher = stage.client(
+            "publisher", to: 1 - home, version: version, expiry: 600, cleanStart: false)
+        let all = [publisher, subscriber]
+        publisher.publish("a", "0", qos: qos)
+        stage.settle(all) { publisher.sending.isEmpty }
+        stage.rig.isolated = [home]
+        var count = 1
+        while publisher.isConnected, count < 100 {
+            publisher.publish("a", "\(count)", qos: qos)
+            count += 1
+            stage.rig.skip(.milliseconds(500))
+            stage.pass(all, turns: 1)
+        }
+        stage.rig.isolated = []
+        stage.connect(publisher, to: home, expiry: 600, cleanStart: false)
+        stage.settle(all) { publisher.isConnected }
+        publisher.resumeSending()
+        stage.settle(all) { Set(subscriber.received.map(\.payload)).count == count }
+        var seen: Set<Int> = []
+        let firsts = subscriber.received.compactMap { Int($0.payload) }
+            .filter { seen.insert($0).inserted }
+        #expect(firsts == Array(0..<count))
+    }
+
+    @Test("updates of one retained topic share their commits, and keep their order")
+    func pipelined() throws {
+        let stage = try stage(["TotalRetainTopics": "2"])
+        let (watcher, publisher) = (stage.client("watcher", to: 1), stage.client("publisher"))
+        _ = stage.subscribe(watcher, "status")
+        let entries = { stage.rig.rigWorkers.reduce(0) { $0 + $1.worker.host.metrics.entries } }
+        let before = entries()
+        let payloads = (0..<100).map { "\($0)" }
+        for payload in payloads { publisher.publish("status", payload, retain: payload != "50") }
+        publisher.publish("second", "x", qos: .atLeastOnce, retain: true)
+        stage.settle([watcher, publisher]) {
+            watcher.received.count == 100 && publisher.sending.isEmpty
+        }
+        #expect(watcher.received.map(\.payload) == payloads)
+        #expect(entries() - before < 25 && stage.drops(.retainRefused) == 0)
+        #expect(retained(stage) == ["99"])
+    }
+}
