@@ -85,6 +85,9 @@ package final class DistMachine: RangeMachine, CachedMachine {
     /// The bytes used by routes, excluding capacity reserved for new ones.
     package var liveBytes: Int { table.arena.liveBytes }
 
+    /// Another replica may hold more addresses, because it has swept fewer fenced routes.
+    package var isFull: Bool { table.isFull || table.addresses.isHalfFull }
+
     // MARK: Commands
 
     package func apply(
@@ -99,7 +102,7 @@ package final class DistMachine: RangeMachine, CachedMachine {
             }
             output.result.append(bigEndian: UInt32(count))
             for _ in 0..<count {
-                let code = applyItem(base, command, &reader, output)
+                let code = applyItem(base, command, &reader, position.isLeaderFull, output)
                 output.result.append(code.rawValue)
             }
         }
@@ -121,7 +124,7 @@ package final class DistMachine: RangeMachine, CachedMachine {
 
     private func applyItem(
         _ base: UnsafeRawBufferPointer, _ command: RawSpan, _ reader: inout ByteReader,
-        _ output: MachineOutput
+        _ isLeaderFull: Bool?, _ output: MachineOutput
     ) -> RouteCode {
         let item: RouteItem
         do throws(ByteShortage) {
@@ -132,14 +135,14 @@ package final class DistMachine: RangeMachine, CachedMachine {
             return .malformed
         }
         switch item.action {
-        case .add: return add(item, output)
+        case .add: return add(item, isFull: isLeaderFull ?? table.isFull, output)
         case .remove: return remove(item, output)
         case .fence: return fence(item.address.node, item.epoch, output)
         }
     }
 
-    private func add(_ item: RouteItem, _ output: MachineOutput) -> RouteCode {
-        let outcome = table.add(item)
+    private func add(_ item: RouteItem, isFull: Bool, _ output: MachineOutput) -> RouteCode {
+        let outcome = table.add(item, isFull: isFull)
         switch outcome.code {
         case .added, .replaced:
             write(item, isNew: outcome.code == .added, output)

@@ -91,6 +91,10 @@ package protocol RangeMachine: AnyObject {
     /// The amount of replicated state. Takes constant time.
     var size: RangeSize { get }
 
+    /// Whether this replica's memory has no room for more keys. That differs between replicas, so
+    /// the leader writes its value into the log: see `ApplyPosition.isLeaderFull`.
+    var isFull: Bool { get }
+
     /// A valid split key near the middle of this machine's data, or nil if the machine cannot be
     /// split. A large machine estimates it from a bounded sample.
     var middleKey: [UInt8]? { get }
@@ -141,6 +145,8 @@ extension RangeMachine {
     package func releaseUsage() {}
     package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
+
+    package var isFull: Bool { false }
     /// Zero by default, for machines that are never split by size.
     package var size: RangeSize { RangeSize() }
     /// Splits in one step by default, for machines that are always small.
@@ -180,6 +186,8 @@ package struct ApplyPosition: Sendable {
     package var term: UInt64
     /// Whether this replica is the leader. Only the leader may send messages.
     package var isLeader: Bool
+    /// The leader's `RangeMachine.isFull`. Nil before `ClusterVersion.isolation`.
+    package var isLeaderFull: Bool?
     /// The epoch of the node that proposed the command.
     package var epoch = LivenessEpoch(1)
 

@@ -81,6 +81,8 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to inbox leader: QoS 0 messages for persistent sessions, which bypass the log. The
     /// body is that of an insert command.
     case inboxUnlogged = 38
+    /// Range host to that worker, from `ClusterVersion.isolation` on: see `MessageStream`.
+    case streamResponse = 82
     /// Inbox leader to a worker of its node: route changes to apply in dist.
     case intentReady = 39
     /// Inbox leader to a worker of its node: queued messages were dropped, by session and reason.
@@ -210,6 +212,8 @@ package final class SendBuffer {
         /// The bytes of messages that may be added before their sender next checks whether the
         /// destination keeps up.
         package var uncheckedBytesLeft = 0
+        /// Whether deliveries were added since the destination was last asked to confirm them.
+        package var hasDeliveries = false
         init(address: WorkerAddress) { self.address = address }
 
         /// Passes whole frames from the front to `body` and removes them: at most `most` bytes, or

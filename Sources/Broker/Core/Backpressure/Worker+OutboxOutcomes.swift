@@ -72,6 +72,7 @@ extension Worker {
         // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
         withSession(SessionRef(token: token)) { session in
+            if outcome == .willsPublished { return handleEarlierWill(outcome, session) }
             guard let stored = session.pointee.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }

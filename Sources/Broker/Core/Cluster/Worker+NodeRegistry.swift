@@ -33,14 +33,18 @@ enum NodeRegistryTask {
 /// any node that it has a link to.
 extension Worker {
     func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
-        let known = configurationDifferences
+        let (known, version) = (configurationDifferences, host.nodeRegistry.version)
         host.receive(.nodeRegistry, body, from: sender, now: now)
         let differences = configurationDifferences
         if !differences.allSatisfy(known.contains) {
             report(.clusterConfigurationDiffers(differences: differences))
         }
         if sender.node != address.node {
-            return broadcastToLoops(.nodeRegistry) { $0.append(body) }
+            // Every worker that publishes a dead node's wills sends the registry ahead of them.
+            guard host.nodeRegistry.version > version || address.worker == WorkerIndex(0) else {
+                return
+            }
+            broadcastToLoops(.nodeRegistry) { $0.append(body) }
         }
         port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()

@@ -23,7 +23,11 @@ extension Worker {
     /// to their groups.
     private func forgetDeliveries(of node: NodeID) {
         let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
-        metrics.deliveriesLost &+= UInt64(lost.count)
+        metrics.deliveriesLost &+= UInt64(lost.count { $0.tracker != departures.roundTracker })
+        for block in sendBuffer.blocks where block.address.node == node {
+            block.hasDeliveries = false
+        }
+        client.streams.forget(node, now: now)
         admin.peerLost(node)
         groupOrder.forgetMembers(of: node)
         for one in lost {
@@ -83,9 +87,8 @@ extension Worker {
             // without reporting the outcome.
             queryOutcome(session)
         }
-        for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
-            announce(owner, wanted)
-        }
+        for owner in departures.owners { announce(owner, wanted) }
+        regrantGroups(isTimer: false)
         client.repeatQueries(to: .inbox, in: wanted.bounds)
         sendBuffer.send(.ownerResyncDone, to: wanted.leader) { writer in
             OwnerResyncDone(range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
@@ -128,6 +131,9 @@ extension Worker {
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
+            if session.pointee.stored?.leader != wanted.leader {
+                session.pointee.flags.insert(.awaitsFirstPush)
+            }
             session.pointee.stored?.leader = wanted.leader
             tell(.inboxCredit) { credit.encode(into: &$0) }
         }

@@ -56,12 +56,8 @@ extension Worker {
         _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
         _ progress: inout FanOutProgress
     ) -> Bool {
-        var isOutbox = false
-        if case .outbox(let task) = progress.origin {
-            // The next connection of the will's client could overtake a queued will.
-            if task.ready?.isWill == true { return false }
-            isOutbox = true
-        }
+        // Before `ClusterVersion.isolation`, the next connection could overtake a queued will.
+        if progress.origin.isWill { return false }
         let key = StoredFanOuts.Key(tenant: message.tenant, topicHash: hash.hash(message.topicName))
         let size = message.payload.count
         guard fanOuts.stored.mustQueue(key, routes: plan.stored.count, payloadBytes: size) else {
@@ -73,10 +69,6 @@ extension Worker {
         plan.retain()
         parked.publisherHash = message.publisherHash
         packetOrder.park(message.publisherHash)
-        if !isOutbox {
-            parked.publisher = message.publisherHash
-            parking.addWaiting(message.publisherHash)
-        }
         if progress.waits { _ = track(&progress) }
         let task = StoredFanOut(parked, plan, receivers, progress)
         if let reading = input.reading, beginYield(sessions[reading]) {
@@ -121,7 +113,9 @@ extension Worker {
             routes > settings.pointee.settings.persistentFanoutMax
             || routes > settings.pointee.settings.persistentFanoutBytesMax / record.count
         let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
-        let count = storeNext(most, of: &task.receivers, &message, &task.progress)
+        let count =
+            cancel(message, task.parked.origin)
+            ? 0 : storeNext(most, of: &task.receivers, &message, &task.progress)
         guard count < most else { return count }
         fanOuts.stored.removeFirst(of: queue)
         task.plan.release()

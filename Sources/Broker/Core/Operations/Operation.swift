@@ -44,6 +44,8 @@ enum Operation {
     case resumedRelease(SessionRef)
     /// Queries the outcome of a QoS 2 publish in a session's outbox.
     case outboxOutcome(SessionRef, serial: UInt32)
+    /// Queries whether the will of an earlier connection has been published.
+    case earlierWill(SessionRef)
     /// Queries how far a queue has been consumed. Used for delayed acknowledgements and to keep a
     /// shared group's messages in order.
     case queueProgress(StoredQueueDelays)
@@ -154,19 +156,11 @@ final class OutboxTask {
     var isQueueFull = false
     /// Whether the publisher's next message must wait until this one has completed.
     var holdsLane = false
+    /// Set for a will, from `ClusterVersion.isolation` on; see `WillCondition`.
+    var connectionEndedAt: WallTime?
     init(publisher: SessionName, source: OutboxSource) {
         self.publisher = publisher
         self.source = source
-    }
-}
-
-/// The detach command of a closed connection, kept until its inbox has applied it.
-final class DepartureTask {
-    let owner: OwnerAnnounceMessage
-    let command: DetachCommand
-    init(owner: OwnerAnnounceMessage, command: DetachCommand) {
-        self.owner = owner
-        self.command = command
     }
 }
 
@@ -205,39 +199,6 @@ final class InsertTask {
     /// full inbox means that none of its members is consuming.
     func fullReason(_ receiver: Int) -> DropReason {
         isForGroup(receiver) ? .groupUnavailable : .overflow
-    }
-}
-
-/// A retained message that is being committed. It is matched against subscriptions afterwards.
-final class RetainTask {
-    let record: SharedBlock
-    let origin: PublishOrigin
-    let queue: RetainQueueKey
-    let topicHash: UInt64
-    let tenant: TenantSlot
-    /// Tenant quota reserved for the message until its range has accounted for it.
-    var reservedTopics = 0
-    var reservedBytes = 0
-    /// The exhausted tenant resource, if any. The message may then only replace an existing one.
-    var exhausted: ResourceType?
-
-    init(
-        record: SharedBlock, origin: PublishOrigin, queue: RetainQueueKey, topicHash: UInt64,
-        tenant: TenantSlot
-    ) {
-        record.retain()
-        self.record = record
-        self.origin = origin
-        self.queue = queue
-        self.topicHash = topicHash
-        self.tenant = tenant
-    }
-
-    deinit { record.release() }
-
-    var isWill: Bool {
-        if case .outbox(let task) = origin { return task.ready?.isWill == true }
-        return false
     }
 }
 

@@ -86,8 +86,13 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
+            if session.pointee.flags.contains(.awaitsFirstPush), stored.leader == sender {
+                session.pointee.flags.remove(.awaitsFirstPush)
+            }
             for entry in message.entries {
-                if entry.sequence == 0, let leader = stored.leader, leader != sender {
+                if entry.sequence == 0, let leader = stored.leader, leader != sender,
+                    !session.pointee.flags.contains(.awaitsFirstPush)
+                {
                     // Drop QoS 0 from the previous leader, because the new leader's messages may
                     // have overtaken it.
                     metrics.deliveriesLost &+= 1

@@ -87,6 +87,13 @@ struct Session: ~Copyable {
         static let tooFast = Flags(rawValue: 1 << 17)
         /// The client was reported as a slow consumer and has not caught up since.
         static let slow = Flags(rawValue: 1 << 19)
+        /// The will of an earlier connection has not been published yet; see `Worker+History`.
+        static let awaitsEarlierWill = Flags(rawValue: 1 << 16)
+        // What the connection has published, and its will must follow; see `DepartureTask`.
+        static let publishedQoS0 = Flags(rawValue: 1 << 18)
+        static let publishedRetained = Flags(rawValue: 1 << 25)
+        /// The session's range has a new leader, which has not pushed anything yet.
+        static let awaitsFirstPush = Flags(rawValue: 1 << 26)
         // Limits from the tenant's settings; see Worker+Settings and Worker+Bandwidth.
         /// Bytes read from the connection are metered.
         static let metersInput = Flags(rawValue: 1 << 20)

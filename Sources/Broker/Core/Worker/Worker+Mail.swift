@@ -56,6 +56,7 @@ extension Worker {
             sendBuffer.send(.bootstrap, to: sender) {
                 BootstrapStatus.encode(.bootstrapped, into: &$0)
             }
+        case .streamResponse: client.receiveStreamResponse(body, sendBuffer, now: now)
         case .inboxPush: receivePush(body, from: sender)
         case .inboxPushShared: receiveSharedPush(body, from: sender)
         case .outboxReady: receiveOutboxReady(body)

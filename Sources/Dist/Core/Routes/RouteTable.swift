@@ -233,13 +233,15 @@ struct RouteTable: ~Copyable {
         var oldToken: UInt64 = 0
     }
 
-    mutating func add(_ item: RouteItem) -> Outcome {
+    var isFull: Bool { byteCount >= DistLimits.rangeBytesMax }
+
+    mutating func add(_ item: RouteItem, isFull: Bool) -> Outcome {
         let shape = FilterShape(item.filter)
         guard shape != .invalid else { return Outcome(code: .malformed) }
         if !item.isStored, addresses.isFenced(item.address.node, item.epoch) {
             return Outcome(code: .epochVoid)
         }
-        guard byteCount < DistLimits.rangeBytesMax, addresses.hasRoom else {
+        guard !isFull, addresses.hasRoom else {
             return Outcome(code: .rangeFull)
         }
         let location = make(item.tenant, item.filter, isExact: shape == .exact)

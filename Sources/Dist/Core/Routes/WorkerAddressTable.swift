@@ -30,6 +30,7 @@ struct WorkerAddressTable {
     private var last: (key: Key, id: UInt16)?
 
     var hasRoom: Bool { ids.count < DistLimits.addressesMax }
+    var isHalfFull: Bool { ids.count >= DistLimits.addressesMax / 2 }
 
     subscript(id: UInt16) -> Entry { entries[Int(id)] }
 

@@ -118,7 +118,7 @@ extension InboxMachine {
             return wasDropped(index, source) ? .droppedFullMessages : .duplicate
         }
         if receiver.options.qos == 0, !receiver.options.queuesQoS0 {
-            passOn(index, receiver, insertion, output)
+            passOn(index, receiver, insertion, term: position.term, output)
             return .qos0NotQueued
         }
         if insertion.head.expirySeconds == 0 { return .expired }
@@ -179,7 +179,8 @@ extension InboxMachine {
     /// Pushes a message at QoS 0 to an online receiver, when other receivers get it at a higher
     /// QoS. Outbox messages are deduplicated here as well, so delivery is at most once.
     private func passOn(
-        _ index: Int32, _ receiver: InsertReceiver, _ insertion: Insertion, _ output: MachineOutput
+        _ index: Int32, _ receiver: InsertReceiver, _ insertion: Insertion, term: UInt64,
+        _ output: MachineOutput
     ) {
         let session = sessions[index]
         if let source = insertion.head.source,
@@ -187,7 +188,14 @@ extension InboxMachine {
         {
             mark(index, source, output)
         }
-        if insertion.isLeader { pushUnlogged(index, receiver, insertion.head.record, output) }
+        if insertion.isLeader {
+            pushUnlogged(index, receiver, insertion.head.record, output)
+        } else if term == owners.earlyPushes.ledTerm, let target = pushTarget(index),
+            hasMailCapacity(for: target.address, output)
+        {
+            let block = output.sendBuffer.block(to: target.address)
+            EarlyPushes.appendFrame(insertion.head.record, receiver, target, to: &block.bytes)
+        }
     }
 
     private func retainBody(_ insertion: inout Insertion, _ output: MachineOutput) {

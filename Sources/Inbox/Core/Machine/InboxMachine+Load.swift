@@ -113,7 +113,8 @@ extension InboxMachine {
         if flags & 2 != 0 {
             extras(index).will = SessionExtras.Will(
                 number: row.u64(), delaySeconds: row.u32(), dueAt: row.u64(),
-                byteCount: row.u32(), isPostponed: flags & 4 != 0, wasMissed: flags & 8 != 0)
+                byteCount: row.u32(), isPostponed: flags & 4 != 0, wasMissed: flags & 8 != 0,
+                cause: .decode(&row))
         }
     }
 
@@ -199,8 +200,10 @@ extension InboxMachine {
 
     private func loadOutbox(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
         let extras = extras(index)
-        extras.outbox.append(
-            .init(sequence: sequence, willNumber: row.u64(), byteCount: row.u32()))
+        var entry = SessionExtras.OutboxEntry(
+            sequence: sequence, willNumber: row.u64(), byteCount: row.u32())
+        if entry.willNumber > 0 { entry.cause = .decode(&row) }
+        extras.outbox.append(entry)
         extras.outboxNext = max(extras.outboxNext, sequence + 1)
         addWork(index)
     }

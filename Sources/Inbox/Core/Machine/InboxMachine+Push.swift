@@ -57,6 +57,7 @@ extension InboxMachine {
         }
         pusher.messagesTotal = max(pusher.messagesTotal, credit.messagesTotal)
         pusher.bytesTotal = max(pusher.bytesTotal, credit.bytesTotal)
+        owners.earlyPushes.send(to: credit.ownerEpoch.rawValue, output.sendBuffer)
         pump(index, output)
     }
 
@@ -129,7 +130,11 @@ extension InboxMachine {
             return pushUnloggedToMember(index, receiver, record, output)
         }
         guard let pusher = session.pointee.pusher else {
-            return reportDropped(index, .qos0Offline, 1, output)
+            guard let target = pushTarget(index) else {
+                return reportDropped(index, .qos0Offline, 1, output)
+            }
+            if owners.earlyPushes.hold(record, receiver, for: target) { return }
+            return reportDropped(index, .mailboxFull, 1, output)
         }
         guard hasMailCapacity(for: pusher.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)

@@ -72,6 +72,7 @@ extension InboxMachine {
             value.append(bigEndian: will.delaySeconds)
             value.append(bigEndian: will.dueAt)
             value.append(bigEndian: will.byteCount)
+            will.cause.encode(into: &value)
         }
         put(output)
     }

@@ -75,6 +75,7 @@ extension InboxMachine {
     package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         bodies.finishLoading()
         let cut = key.count >= 2 ? Int(key[0]) << 8 | Int(key[1]) : 0
+        owners.earlyPushes.sendAll(output.sendBuffer)
         let right = InboxMachine(options: options)
         right.time = time
         right.epochMax = epochMax
@@ -194,10 +195,13 @@ extension InboxMachine {
                         id: body.id, bucket: max(body.bucket, cut), count: 1,
                         byteCount: body.byteCount))
                 move.bodies[old] = there
-                // Hold a reference until the body is copied, even if the left half's entries are
-                // removed first.
-                if body.bucket < cut { move.copies.append(BodyCopy(body: old, bucket: cut)) }
-                if body.bucket < cut { bodies[old].pointee.count += 1 }
+                // Both halves hold a reference until the body is copied, even if their entries are
+                // removed first. The copy would otherwise be written after its deletion.
+                if body.bucket < cut {
+                    move.copies.append(BodyCopy(body: old, bucket: cut, right: right, there: there))
+                    bodies[old].pointee.count += 1
+                    right.bodies[there].pointee.count += 1
+                }
             }
             bodies[old].pointee.count -= 1
             if bodies[old].pointee.count == 0 { bodies.remove(old) }
@@ -257,6 +261,7 @@ extension InboxMachine {
                 key.withSpan { output.writes.put(key: $0, value: bytes.span.bytes) }
             }
             releaseBody(copy.body, output)
+            copy.right.releaseBody(copy.there, output)
         }
     }
 }
@@ -265,4 +270,7 @@ extension InboxMachine {
 struct BodyCopy {
     var body: Int32
     var bucket: UInt16
+    /// The right half, and the body's index in its table.
+    var right: InboxMachine
+    var there: Int32
 }

@@ -214,7 +214,7 @@ package final class InboxMachine: RangeMachine {
                 .checkpointRequest, .snapshotReady, .snapshotUnused, .replicaRemoved,
                 .replicaStopped, .replicaForgotten, .nodeSilent, .recovery, .homeMove,
                 .routePatch, .routePatchApplied, .inboxPush, .outboxReady, .ownerEvict,
-                .groupPush, .delivery, .deliveryDone, .deliveryReturned,
+                .groupPush, .streamResponse, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,
                 .ticketSecrets,
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
@@ -257,6 +257,8 @@ package final class InboxMachine: RangeMachine {
         (waitingPumps, nextPump) = ([], 0)
         mustRestartReads = false
         removeAllOwners()
+        owners.earlyPushes.sendAll(output.sendBuffer)
+        if let position { owners.earlyPushes.ledTerm = position.term }
         sessions.forEach { dropVolatileState(of: $0) }
         leaderTerm = position?.term
         nextRetry = .max

@@ -50,6 +50,7 @@ struct OwnerTable: ~Copyable {
     /// The waiting claimants, by the index of the current owner. No result may depend on this
     /// dictionary's iteration order.
     private var lines: [Int32: [Waiter]] = [:]
+    var earlyPushes = EarlyPushes()
 
     init(hash: TableHash) { self.hash = hash }
 

@@ -17,6 +17,7 @@ final class SessionExtras {
         var isPostponed = false
         /// The range was down when the postponed will became due, and the delay was restarted.
         var wasMissed = false
+        var cause = WillCause.unknown
 
         /// The will's bits in the flags of the meta row.
         var flags: UInt8 { 2 | (isPostponed ? 4 : 0) | (wasMissed ? 8 : 0) }
@@ -29,6 +30,7 @@ final class SessionExtras {
         /// The number of the will whose row holds the record, or 0 if the entry's own row holds it.
         var willNumber: UInt64
         var byteCount: UInt32
+        var cause = WillCause.unknown
     }
 
     /// A QoS 2 packet id between PUBLISH and PUBREL, or one whose message was refused.
@@ -132,6 +134,9 @@ final class SessionExtras {
     var emittedAt: UInt64 = 0
     /// Leader only: whether a read of outbox records is in flight.
     var isReadingOutbox = false
+    /// Leader only: an administrator has published the will of a connection whose publishes may
+    /// still be in flight. The outbox waits for its detach, or for the next retry.
+    var awaitsDetach = false
     /// The record's index in `InboxMachine.work`, or -1 if it has no pending outbox entries or
     /// intents.
     var workPosition: Int32 = -1

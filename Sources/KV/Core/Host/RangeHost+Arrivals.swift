@@ -133,7 +133,9 @@ extension RangeHost {
         var reader = ByteReader(body)
         let message = try MachineMessage(body, reader: &reader)
         let author = message.author ?? sender
-        guard let replica = replicaByID[message.range], hasRoom(for: kind, replica) else {
+        guard let replica = replicaByID[message.range],
+            hasRoom(for: kind, replica) || message.isMarker(in: body)
+        else {
             passOn(kind, message, body, by: author)
             return
         }
@@ -149,10 +151,15 @@ extension RangeHost {
         !kind.isOrderedOnce || !replica.queue.isFull
     }
 
-    /// Forwards a message to the range that now holds its key, or to that range's leader.
+    /// Forwards a message to the range that now holds its key, or to that range's leader. A
+    /// message of a `MessageStream` goes back to its author instead.
     func passOn(
         _ kind: MessageKind, _ message: MachineMessage, _ body: RawSpan, by author: WorkerAddress
     ) {
+        if message.serial.isStreamed {
+            return MachineMessage.respond(
+                to: author, body, isAccepted: false, leader: leader(of: message.range), sendBuffer)
+        }
         // Patch numbers belong to one machine. After a move, the range's new machine has its own.
         if kind == .routePatchApplied { return }
         let key = body.array(message.key)

@@ -98,6 +98,9 @@ extension RangeHost {
         guard let replica = replicaByID[grant.range],
             let askedAt = replica.lease.sendingTime(of: grant.number)
         else { return }
+        // An idle range has few entries, and one that an election has delayed would set its time
+        // back.
+        if !replica.isLeading { replica.clock.hear(grant.time, at: now, wallTime) }
         replica.lease.recordGrant(
             until: askedAt + .milliseconds(Int64(min(grant.milliseconds, 60_000))),
             behind: grant.commitIndex, grant.time, at: now)

@@ -12,7 +12,9 @@ extension RangeHost {
     func commit(_ item: HostItem, to replica: RangeReplica) -> Int {
         replica.time = time(of: replica)
         replica.version = sendBuffer.versions.active
-        if item.kind == .commands { replica.queue.setTime(replica.time, of: item) }
+        if item.kind == .commands {
+            replica.queue.setTime(CommandEnvelope.timeField(replica.time, of: replica), of: item)
+        }
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         return apply(item.kind, bytes, from: item.from, to: replica)
     }
@@ -47,7 +49,7 @@ extension RangeHost {
         if item.kind == .commands {
             // The proposer may have learned of a new active version before this host.
             LogEntry.raise(&replica.draft, to: CommandEnvelope.proposerVersion(bytes))
-            replica.queue.setTime(time, of: item)
+            replica.queue.setTime(CommandEnvelope.timeField(time, of: replica), of: item)
         }
         HostItem.append(item.kind, from: item.from, to: &replica.draft) {
             $0.append(bytes)
@@ -217,6 +219,7 @@ extension RangeHost {
     ) throws(ByteShortage) -> Int {
         var position = replica.position
         position.epoch = envelope.lane.epoch
+        if replica.version >= .isolation { position.isLeaderFull = envelope.isLeaderFull }
         var hold: UInt64 = 0
         if responses.results.count > RangeLimits.keptBytesMax {
             responses.results = ByteWriter(capacity: 4096)
