@@ -163,10 +163,12 @@ interface: deps ## list the interface of a release for the tests of later releas
 
 ##@ Benchmarks
 
-bench-check: ## fail if an operation costs more than its ceiling in Perf/Baselines/micro.txt
+bench-check: ## fail if an operation costs more than its ceiling of instructions, wake-ups or system calls
 	@Packaging/install-deps.sh --bench
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench check
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_wakeups.py
 
 bench-baselines: ## write the measured costs as the new ceilings
 	@Packaging/install-deps.sh --bench

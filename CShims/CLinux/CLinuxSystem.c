@@ -299,9 +299,10 @@ int apus_reserve_descriptors(uint64_t count) {
 
 // The broker is linked with jemalloc, but tools and tests are not. jemalloc reads this
 // configuration at startup. It enables a background thread that returns long-unused memory to the
-// kernel.
+// kernel. By default, a block of 8 MiB or more would be returned at once, and every buffer of a
+// large message would be faulted in again page by page.
 extern const char *malloc_conf;
-const char *malloc_conf = "background_thread:true,max_background_threads:1";
+const char *malloc_conf = "background_thread:true,max_background_threads:1,oversize_threshold:0";
 int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
     __attribute__((weak));
 

@@ -54,7 +54,7 @@ struct EpollPoller {
             Poller.token(.datagrams, UInt64(number)))
     }
 
-    func unwatchListener(_ descriptor: Int32) {
+    func unwatch(_ descriptor: Int32) {
         let result = apus_epoll_remove(state.pointee.descriptor, descriptor)
         if result < 0 { System.check(-result, "epoll_ctl") }
     }
@@ -108,7 +108,7 @@ struct EpollPoller {
         case .listener: return .acceptable(listener: Int(payload))
         case .wake: return .woken
         case .datagrams: return .datagrams(socket: Int(payload), isLast: false)
-        case .send, .cancel, .connecting, .ignored: return .nothing
+        case .send, .cancel, .connecting, .write, .ignored: return .nothing
         }
     }
 }

@@ -116,12 +116,18 @@ extension EventLoop {
         }
     }
 
+    private func take(_ descriptor: Int32, listener number: Int, peer: PeerAddress) {
+        guard let index = register(descriptor, listener: number) else { return }
+        beginPipeline(index, peer: peer, local: localAddress(descriptor, listener: number))
+    }
+
     /// Creates a connection for an accepted descriptor, or closes the descriptor if the connection
     /// table is full.
-    private func take(_ descriptor: Int32, listener number: Int, peer: PeerAddress) {
+    func register(_ descriptor: Int32, listener number: Int) -> Int32? {
         guard let index = table.take() else {
             counters.refused += 1
-            return System.close(descriptor)
+            System.close(descriptor)
+            return nil
         }
         let record = table[index]
         record.pointee.descriptor = descriptor
@@ -134,11 +140,12 @@ extension EventLoop {
             guard poller.watchConnection(descriptor, id) else {
                 counters.refused += 1
                 System.close(descriptor)
-                return table.release(index)
+                table.release(index)
+                return nil
             }
         case .uring: armReceive(index)
         }
-        beginPipeline(index, peer: peer, local: localAddress(descriptor, listener: number))
+        return index
     }
 
     private func localAddress(_ descriptor: Int32, listener number: Int) -> PeerAddress {

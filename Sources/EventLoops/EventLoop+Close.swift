@@ -139,7 +139,8 @@ extension EventLoop {
 
     private func release(_ index: Int32) {
         freeOutput(index)
-        System.close(table[index].pointee.descriptor)
+        // A connection that has moved to another loop has no descriptor.
+        if table[index].pointee.descriptor >= 0 { System.close(table[index].pointee.descriptor) }
         if table[index].pointee.flags.contains(.admitted) {
             handler?.left(
                 table.id(of: index), listener: Int(table[index].pointee.listener))
@@ -159,11 +160,13 @@ extension EventLoop {
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
             tearDown(index)
         }
+        submitWrite()
         // io_uring requests refer to output blocks, so they must complete before anything is freed.
-        while table.count > 0 {
+        while table.count > 0 || shared.pointee.writing != nil {
             poller.wait(10_000_000)
             while let event = poller.next() { finish(event) }
         }
+        endSharedWork()
         handler = nil
         closeDatagrams()
         poller.close()
@@ -180,6 +183,7 @@ extension EventLoop {
             if table.find(id) != nil { operationEnded(id.index) }
         case .accepted(_, let result, _):
             if result >= 0 { System.close(result) }
+        case .written(let result): completeWrite(result)
         case .ready, .acceptable, .datagrams, .woken, .nothing: break
         }
     }

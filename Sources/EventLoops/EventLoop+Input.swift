@@ -481,7 +481,7 @@ extension EventLoop {
         }
     }
 
-    private func keep(_ index: Int32, _ tail: UnsafeRawBufferPointer) {
+    func keep(_ index: Int32, _ tail: UnsafeRawBufferPointer) {
         let record = table[index]
         guard let start = tail.baseAddress, tail.count > 0 else { return freePending(record) }
         let size = blockSize(record, holding: tail.count)

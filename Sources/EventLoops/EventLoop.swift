@@ -7,9 +7,11 @@ import CLinux
 /// ```
 ///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
 ///          -> busy sockets -> timers -> TLS handshakes -> closed connections -> turnEnding
-///          -> push mail -> flush dirty sockets
+///          -> push mail -> flush dirty sockets -> borrowed turn, file write
 /// ```
 /// The loop is confined to the thread that created it, and calls its handler only on that thread.
+/// The one exception is a `TurnLoan`.
+///
 /// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
 /// holds its bounds. Other files implement input, output, accepting, closing, the pipeline between
 /// sockets and handler, and the pollers.
@@ -58,6 +60,7 @@ package final class EventLoop {
     let tls: TLSEngine
     /// Behind a pointer for the same reason as `state`.
     let handshakes: UnsafeMutablePointer<HandshakeSchedule>
+    let shared: UnsafeMutablePointer<SharedWork>
     /// The loop's own read buffer (epoll).
     let readBuffer: UnsafeMutableRawPointer
     /// All mutable state. It is behind a pointer because the runtime exclusivity checks on a
@@ -92,6 +95,8 @@ package final class EventLoop {
         handshakes = .allocate(capacity: 1)
         handshakes.initialize(
             to: HandshakeSchedule(queue: HandshakeQueue(waitingMax: options.tls.waitingMax)))
+        shared = .allocate(capacity: 1)
+        shared.initialize(to: SharedWork())
         readBuffer = .allocate(byteCount: options.readSize, alignment: 16)
         state = .allocate(capacity: 1)
         state.initialize(
@@ -108,6 +113,8 @@ package final class EventLoop {
     deinit {
         handshakes.deinitialize(count: 1)
         handshakes.deallocate()
+        shared.deinitialize(count: 1)
+        shared.deallocate()
         readBuffer.deallocate()
         state.deinitialize(count: 1)
         state.deallocate()
@@ -154,8 +161,7 @@ package final class EventLoop {
     /// Runs one turn. Waits for work for at most `limit`, or indefinitely if `limit` is nil.
     package func turn(waitingAtMost limit: Duration?) {
         wait(limit)
-        now = System.now
-        wallTime = state.pointee.wallClock.time(at: now) { System.wallTime }
+        readClocks()
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
@@ -172,13 +178,23 @@ package final class EventLoop {
         fireTimers()
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
+        if shared.pointee.hasWrittenForLender { reportWriteToLender() }
         handler?.turnEnding()
         if !state.pointee.pausing.isEmpty { cancelReceives() }
         pushMail()
         if !dirty.isEmpty { flushDirty() }
         if !retiredScratch.isEmpty { freeRetiredScratch() }
+        if shared.pointee.isDue { finishSharedWork() }
         measureTurn()
     }
+
+    @inline(__always)
+    func readClocks() {
+        now = System.now
+        wallTime = state.pointee.wallClock.time(at: now) { System.wallTime }
+    }
+
+    var nextDeadline: Instant { min(timers.nextDeadline, state.pointee.turnDeadline) }
 
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
@@ -193,6 +209,12 @@ package final class EventLoop {
         handle.prepareToSleep()
         if handle.hasPendingSignals || mailbox.hasArrivals {
             poller.wait(0)
+        } else if shared.pointee.lendsTurns {
+            let time = sleepTime(limit)
+            fabric.loan.lock.unlock()
+            poller.wait(time)
+            handle.endSleep()
+            fabric.loan.lock.lock()
         } else {
             poller.wait(sleepTime(limit))
         }
@@ -202,8 +224,9 @@ package final class EventLoop {
     /// Pauses briefly to batch events (see `Gathering`). The loop is not marked as asleep during
     /// the pause, so other threads do not pay to wake it.
     private func gather() {
-        let pause = state.pointee.gathering.pause(
+        var pause = state.pointee.gathering.pause(
             now: now, connections: table.count, cpuTime: { apus_thread_cpu_clock() })
+        if shared.pointee.sentOnlyMail { pause = max(pause, takeDeferralPause()) }
         guard pause > 0 else { return }
         poller.wait(0)
         if poller.hasEvents || mailbox.hasArrivals { return }
@@ -218,7 +241,7 @@ package final class EventLoop {
         // A full mail ring gives no notification when it has space again, so check again soon.
         if mailbox.isBlocked { time = 1_000_000 }
         if let limit { time = min(time, limit.nanoseconds) }
-        let deadline = min(timers.nextDeadline, state.pointee.turnDeadline)
+        let deadline = nextDeadline
         if deadline != .distantFuture {
             time = min(time, Int64(clamping: deadline.nanoseconds(since: System.now)))
         }
@@ -234,6 +257,7 @@ package final class EventLoop {
                 mail.withUnsafeBytes { handler?.mail($0, from: .outside) }
             }
         }
+        if pendingSignals.contains(.connections) { handle.takeConnections().forEach(adopt) }
         if pendingSignals.contains(.open) { openListeners() }
         if pendingSignals.contains(.recheck) { recheckCertificates(from: 0) }
         if pendingSignals.contains(.drain), !isDraining {
@@ -271,6 +295,7 @@ package final class EventLoop {
         case .datagrams(let socket, let isLast):
             readDatagrams(socket)
             if isLast { rearmDatagramWatch(socket) }
+        case .written(let result): completeWrite(result)
         case .woken: counters.wakes += 1
         case .nothing: break
         }
@@ -335,10 +360,15 @@ package final class EventLoop {
     /// backpressure: they should reject work instead of sending `worker` more requests.
     package func mailBacklog(to worker: WorkerIndex) -> Int { mailbox.backlog(to: worker) }
 
+    package var largestMailBacklog: Int {
+        guard mailbox.isBlocked else { return 0 }
+        return (0..<mailbox.workers).reduce(0) { max($0, mailBacklog(to: WorkerIndex(UInt16($1)))) }
+    }
+
     /// The number of bytes for `worker` that it has not handled yet, in the ring or held back.
     package func mailInTransit(to worker: WorkerIndex) -> Int { mailbox.inTransit(to: worker) }
 
-    private func drainMail() {
+    func drainMail() {
         for sender in 0..<mailbox.workers {
             // Limit blocks and bytes, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
@@ -356,13 +386,20 @@ package final class EventLoop {
         }
     }
 
-    private func pushMail() {
+    func pushMail() {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
         var woken: UInt64 = 0
         mailbox.push(ringBytesMax: options.mailRingBytes, &counters) { target in
-            if target != own, handles[target].wake() { woken += 1 }
+            if target == own { return }
+            if target == options.workers, fabric.loan.isOffered {
+                shared.pointee.hasMailedLender = true
+                shared.pointee.isDue = true
+            } else if handles[target].wake() {
+                woken += 1
+            }
         }
+        shared.pointee.sentOnlyMail = shared.pointee.hasMailedLender && dirty.isEmpty
         counters.wakesSent += woken
     }
 }

@@ -13,6 +13,8 @@ package final class LoopHandle: @unchecked Sendable {
     }
 
     private let inbox = Guarded<ExternalMail>(ExternalMail())
+    /// Bounded by the connections that the other loops accept.
+    private let arrivals = Guarded<[MovingConnection]>([])
     /// The pending signals. This word and `sleeping` are shared between threads and are on separate
     /// cache lines.
     private let pendingSignals: UnsafeMutablePointer<UInt32>
@@ -20,7 +22,7 @@ package final class LoopHandle: @unchecked Sendable {
     private let sleeping: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
     package let worker: WorkerIndex
-    /// See `EventLoop.deferMail`. Only the loop's thread uses it.
+    /// See `EventLoop.deferMail`. Used only in the loop's turns.
     @exclusivity(unchecked) var ignoresWakes = false
 
     /// The maximum number of bytes of mail from non-loop threads that may be queued for the loop.
@@ -33,6 +35,8 @@ package final class LoopHandle: @unchecked Sendable {
         static let mail = PendingSignals(rawValue: 4)
         static let open = PendingSignals(rawValue: 8)
         static let recheck = PendingSignals(rawValue: 16)
+        static let turn = PendingSignals(rawValue: 32)
+        static let connections = PendingSignals(rawValue: 64)
     }
 
     init(worker: WorkerIndex) throws(LoopError) {
@@ -65,6 +69,16 @@ package final class LoopHandle: @unchecked Sendable {
         if isTaken { signal(.mail) }
         return isTaken
     }
+
+    func post(_ connection: MovingConnection) {
+        arrivals.withLock { $0.append(connection) }
+        signal(.connections)
+    }
+
+    func requestTurn() { signal(.turn) }
+
+    /// Whether the loop sleeps, would be woken by mail, and has not been woken yet.
+    var isAsleep: Bool { apus_atomic_load_u32(sleeping) == 1 }
 
     /// Asks the loop to stop accepting and to notify its handler.
     package func requestDrain() { signal(.drain) }
@@ -115,6 +129,8 @@ package final class LoopHandle: @unchecked Sendable {
         guard hasPendingSignals else { return [] }
         return PendingSignals(rawValue: apus_atomic_exchange_u32(pendingSignals, 0))
     }
+
+    func takeConnections() -> [MovingConnection] { arrivals.withLock { exchange(&$0, with: []) } }
 
     func takeMail() -> [[UInt8]] {
         inbox.withLock { inbox in

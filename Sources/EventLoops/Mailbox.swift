@@ -12,6 +12,7 @@ import CLinux
 package final class MailFabric: Sendable {
     package let workers: Int
     package let handles: [LoopHandle]
+    let loan = TurnLoan()
     private let rings: [SPSCRing]
     /// For each ring, the bytes that its consumer has handled so far. Only the consumer writes its
     /// counter, and each counter has two cache lines to itself.

@@ -25,6 +25,8 @@ enum PollEvent {
     case datagrams(socket: Int, isLast: Bool)
     /// io_uring: a cancel request has completed.
     case cancelEnded(ConnectionID)
+    /// io_uring: the write of a `WriteRing` has completed.
+    case written(result: Int32)
     /// `woken`: another thread woke the loop. `nothing`: an event that needs no handling.
     case woken
     case nothing
@@ -52,6 +54,7 @@ enum Poller {
         case ignored = 5
         case connecting = 6
         case datagrams = 7
+        case write = 8
     }
 
     static func token(_ subject: Subject, _ payload: UInt64) -> UInt64 {
@@ -118,7 +121,7 @@ enum Poller {
 
     func unwatchListener(_ descriptor: Int32, number: Int) {
         switch self {
-        case .epoll(let poller): poller.unwatchListener(descriptor)
+        case .epoll(let poller): poller.unwatch(descriptor)
         case .uring(let poller): poller.unwatchListener(number: number)
         }
     }

@@ -169,6 +169,15 @@ struct UringPoller {
         apus_uring_send_vector(&state.pointee.uring, descriptor, message, token)
     }
 
+    /// Submits a file write at once, together with everything that is prepared.
+    func submit(_ write: DirectWrite) {
+        makeRoom()
+        apus_uring_write(
+            &state.pointee.uring, write.descriptor, write.bytes.baseAddress,
+            UInt32(write.bytes.count), Int64(write.offset), Poller.token(.write, 0))
+        submit()
+    }
+
     private func makeRoom() {
         if apus_uring_room(&state.pointee.uring) { return }
         submit()
@@ -221,6 +230,7 @@ struct UringPoller {
         case .send: return .sent(ConnectionID(rawValue: payload), result: completion.result)
         case .connecting: return .connecting(ConnectionID(rawValue: payload))
         case .cancel: return .cancelEnded(ConnectionID(rawValue: payload))
+        case .write: return .written(result: completion.result)
         case .ignored: return .nothing
         }
     }

@@ -13,6 +13,7 @@ private final class StalledLogPort: StateStorePort {
     func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64) { tickets.append(ticket) }
     func release(_ checkpoint: Checkpoint) {}
     func install(_ range: RangeID, replacing bounds: KeyBounds?) { installs += 1 }
+    func compact(_ request: CompactionRequest) {}
     func load(_ bounds: KeyBounds) {}
     func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {}
     func discardState(damagedIn range: RangeID) {}
@@ -33,6 +34,9 @@ struct SlowDiskTests {
         let range: RangeID
         /// The statuses of the query responses so far.
         private(set) var responses: [QueryStatus] = []
+        /// The sizes of the proposed entries.
+        private(set) var entries: [Int] = []
+        var commits = true
         private var index = AppliedState.firstIndex
         private var number: UInt64 = 1
 
@@ -57,9 +61,10 @@ struct SlowDiskTests {
             host.receive(kind, bytes.span.bytes, from: consensus, now: .zero)
         }
 
-        /// Proposes an append to a one-kilobyte key. Returns the status of the response.
-        func propose() -> ProposalStatus? {
-            var key: [UInt8] = Array(repeating: 1, count: 1_000)
+        /// Proposes an append to a long key. Returns the status of the response.
+        func propose(keyBytes: Int = 1_000, isRetry: Bool = false) -> ProposalStatus? {
+            if isRetry { number -= 1 }
+            var key: [UInt8] = Array(repeating: 1, count: keyBytes)
             key[0] = UInt8(truncatingIfNeeded: number)
             var command = ByteWriter()
             JournalMachine.append(key, number, into: &command)
@@ -115,6 +120,8 @@ struct SlowDiskTests {
             guard kind == .entryProposal, let range = try? reader.readRangeID(body) else {
                 return nil
             }
+            entries.append(reader.remaining)
+            guard commits else { return nil }
             index += 1
             let entry = body.extracting(reader.offset..<reader.end).array
             hear(.entryCommitted) {
@@ -137,6 +144,21 @@ struct SlowDiskTests {
         rig.host.completeCheckpoint()
         #expect(rig.propose() == .busy || rig.logPort.checkpoints == 2)
         #expect(rig.propose() == .applied)
+    }
+
+    @Test("a large batch is logged once per term, however often it is retried")
+    func logsOnce() {
+        let rig = Rig()
+        rig.commits = false
+        for _ in 0..<3 { #expect(rig.propose(keyBytes: 3_000) == nil) }
+        #expect(rig.entries.count { $0 > 3_000 } == 1)
+        rig.commits = true
+        rig.hear(.leadership) {
+            Leadership(range: rig.range, term: 2, isHere: true, leader: NodeID(1)).encode(into: &$0)
+        }
+        #expect(rig.propose(keyBytes: 3_000) == .applied)
+        #expect(rig.propose(keyBytes: 3_000, isRetry: true) == .applied)
+        #expect(rig.entries.count { $0 > 3_000 } == 2 && rig.host.metrics.commands == 1)
     }
 
     @Test("a range is not split again while its last split is still being copied")

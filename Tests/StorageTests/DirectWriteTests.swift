@@ -54,14 +54,18 @@ struct DirectWriteTests {
         return try EntryLog.inspect(disk, as: EntryLogTests.identity)
     }
 
-    private static func ring() throws -> WriteRing? {
-        let fabric = try MailFabric(workers: 1, ringCapacity: 2)
-        return WriteRing(waking: fabric.handles[0])
+    private static func loop() throws -> EventLoop {
+        var options = LoopOptions()
+        (options.uringEntries, options.uringBufferCount) = (8, 2)
+        return try EventLoop(
+            worker: WorkerIndex(0), fabric: try MailFabric(workers: 1, ringCapacity: 2),
+            options: options, poller: .uring, listeners: [])
     }
 
     private static let needsDirectWrites = ConditionTrait.enabled(
         if: try LogOnFiles().writesDirectly(), "needs a temporary directory with direct writes")
-    private static let needsRing = ConditionTrait.enabled(if: try ring() != nil, "needs io_uring")
+    private static let needsRing = ConditionTrait.enabled(
+        if: (try? loop().shutDown()) != nil, "needs io_uring")
 
     @Test(
         "any mix of direct and cached writes is read back",
@@ -174,7 +178,9 @@ struct DirectWriteTests {
         needsRing)
     func ringAndThread() throws {
         let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19)
-        let ring = try #require(try Self.ring())
+        let loop = try Self.loop()
+        defer { loop.shutDown() }
+        let ring = try #require(WriteRing(loop))
         let done = Guarded<[UInt64]>([])
         let writer = LogWriter(files.log, now: { .zero }) { batch in
             done.withLock { $0.append(batch.token) }
@@ -186,6 +192,7 @@ struct DirectWriteTests {
                 writer.startWrite(on: ring)
             }
             let isWritten = Patience.waits {
+                loop.turn(waitingAtMost: .zero)
                 let tokens = writer.takeWritten().map(\.token)
                 onRing += tokens.count
                 done.withLock { $0 += tokens }
@@ -205,11 +212,12 @@ struct DirectWriteTests {
     /// A writer that has synced once and whose thread is idle, so that the ring gets the next
     /// group.
     private static func idleWriter(
-        _ files: LogOnFiles, _ ring: WriteRing, _ done: CompletionCount
+        _ files: LogOnFiles, _ loop: EventLoop, _ ring: WriteRing, _ done: CompletionCount
     ) -> LogWriter {
         let writer = LogWriter(files.log, now: { .zero }, onComplete: { done.note($0) })
         let earlier = files.values.count
         let isIdle = Patience.waits {
+            loop.turn(waitingAtMost: .zero)
             if !writer.takeWritten().isEmpty { return true }
             if writer.metrics.batches == files.values.count - earlier {
                 #expect(writer.enqueue(files.next(10)))
@@ -226,14 +234,16 @@ struct DirectWriteTests {
         needsRing)
     func stopWithWriteInFlight() throws {
         let files = try LogOnFiles.direct()
-        let ring = try #require(try Self.ring())
+        let loop = try Self.loop()
+        let ring = try #require(WriteRing(loop))
         let done = CompletionCount()
-        let writer = Self.idleWriter(files, ring, done)
+        let writer = Self.idleWriter(files, loop, ring, done)
         for _ in 0..<2 {
             #expect(writer.enqueue(files.next(10)))
             writer.startWrite(on: ring)
         }
         #expect(writer.waitingBytes > 0)
+        loop.shutDown()
         writer.stop()
         let last = UInt64(files.values.count)
         #expect(Array(done.waitForTokens(0).suffix(2)) == [last - 1, last])
@@ -245,14 +255,20 @@ struct DirectWriteTests {
         needsRing)
     func compaction() throws {
         let files = try LogOnFiles.direct(segmentBytesMax: 1 << 19)
-        let ring = try #require(try Self.ring())
+        let loop = try Self.loop()
+        defer { loop.shutDown() }
+        let ring = try #require(WriteRing(loop))
         for size in [400_000, 200_000] { try files.log.appendAndSync([files.next(size)]) }
-        let writer = Self.idleWriter(files, ring, CompletionCount())
+        let writer = Self.idleWriter(files, loop, ring, CompletionCount())
         let batch = LogBatch()
         batch.compact(EntryLogTests.range, through: LogPosition(index: 2, term: 1))
         #expect(writer.status.segmentCount == 2 && writer.enqueue(batch))
         writer.startWrite(on: ring)
-        #expect(Patience.waits { writer.takeWritten().count == 1 })
+        let isWritten = Patience.waits {
+            loop.turn(waitingAtMost: .zero)
+            return writer.takeWritten().count == 1
+        }
+        #expect(isWritten)
         #expect(Patience.waits { writer.status.segmentCount == 1 })
         writer.stop()
     }

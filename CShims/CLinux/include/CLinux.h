@@ -53,6 +53,5 @@ static inline uint32_t apus_atomic_or_u32(uint32_t *target, uint32_t value) {
 #include "CLinuxFiles.h"
 #include "CLinuxSystem.h"
 #include "CLinuxUring.h"
-#include "CLinuxWriteRing.h"
 
 #endif

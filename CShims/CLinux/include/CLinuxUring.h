@@ -126,6 +126,14 @@ static inline void apus_uring_send_vector(
     entry->user_data = token;
 }
 
+static inline void apus_uring_write(
+    struct apus_uring *uring, int descriptor, const void *bytes, uint32_t count, int64_t offset,
+    uint64_t token) {
+    struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
+    io_uring_prep_write(entry, descriptor, bytes, count, (uint64_t)offset);
+    entry->user_data = token;
+}
+
 static inline void apus_uring_poll(struct apus_uring *uring, int descriptor, uint64_t token) {
     struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
     io_uring_prep_poll_multishot(entry, descriptor, 0x001);

@@ -28,6 +28,9 @@ package struct ByteWriter: ~Copyable {
     @inlinable
     package var isEmpty: Bool { countStorage == 0 }
 
+    @inlinable
+    package var allocatedBytes: Int { capacity }
+
     /// The bytes written so far; valid until the next mutation.
     @inlinable
     package var bytes: UnsafeRawBufferPointer {

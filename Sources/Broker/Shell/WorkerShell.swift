@@ -58,16 +58,14 @@ final class WorkerShell: LoopHandler, WorkerPort {
     var stages = Slab<WebSocketStage>()
     var stageOfSlot: [Int32] = []
     /// Frames that the worker has sent to itself, to be handled in the next turn.
-    private var selfMail: [UInt8] = []
+    private var selfMail = ByteWriter()
     /// The self-addressed frames currently being handled; otherwise empty. Swapped with `selfMail`.
-    private var selfMailInProgress: [UInt8] = []
-    /// The capacity in bytes that each of the two buffers may keep for the next turn.
-    private static let keptMailMax = 65_536
+    private var selfMailInProgress = ByteWriter()
     /// The maximum number of rounds of self-addressed mail before the loop polls its sockets again.
     private static let roundsMax = 4
     /// A loop does not report that it has handled mail, so a sender with paused publishers polls.
     private static let mailPollInterval = Duration.microseconds(200)
-    var selfMailBytes: Int { selfMail.capacity + selfMailInProgress.capacity }
+    var selfMailBytes: Int { selfMail.allocatedBytes + selfMailInProgress.allocatedBytes }
     private var deadlineTimer = TimerID.none
     private var armedDeadline = Instant.distantFuture
     private var hasDrained = false
@@ -142,6 +140,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         worker = options.makeWorker(
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
             storePort: storePort)
+        worker.sendBuffer.buffers = options.store?.buffers
         followSinks()
         // Wait until all workers are loaded, because once the node's epoch has begun, other nodes
         // rely on each of them.
@@ -407,10 +406,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private func takeSelfMail(_ worker: Worker<WorkerShell>) {
         guard !selfMail.isEmpty else { return }
         swap(&selfMail, &selfMailInProgress)
-        selfMailInProgress.withUnsafeBytes { worker.mail($0, from: worker.address) }
+        let frames = selfMailInProgress.bytes
+        worker.mail(frames, from: worker.address)
         // Free the buffer if a traffic spike has made it large.
-        selfMailInProgress.removeAll(
-            keepingCapacity: selfMailInProgress.capacity <= Self.keptMailMax)
+        if frames.count > RangeLimits.keptBytesMax { selfMailInProgress = ByteWriter() }
+        selfMailInProgress.removeAll()
     }
 
     /// Completes a drain. First waits for other nodes to take over this node's leaderships, so that
@@ -456,7 +456,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
                     continue
                 }
             } else if block.address == worker.address {
-                selfMail.append(contentsOf: block.bytes.bytes)
+                // Every call follows `takeSelfMail`, so `selfMail` is empty.
+                swap(&selfMail, &block.bytes)
             } else if block.address.worker == .consensus {
                 loop.appendMail(block.bytes.bytes, to: loop.options.clusterLoop)
             } else if Int(block.address.worker.rawValue) < loop.options.workers {

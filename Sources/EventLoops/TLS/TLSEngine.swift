@@ -23,7 +23,7 @@ package final class TLSEngine {
     /// The maximum plaintext size of one record.
     private static let plainBytesMax = 16384
 
-    private struct Session {
+    fileprivate struct Session {
         /// Nil until the first whole record has arrived, so that a silent connection costs nothing.
         var ssl: OpaquePointer?
         /// Retained for as long as the session exists.
@@ -169,6 +169,32 @@ package final class TLSEngine {
         }
         session.context.release()
         counters.sessions -= 1
+    }
+
+    /// An established session that belongs to no engine. It must be attached or discarded.
+    struct MovingSession {
+        fileprivate let session: Session
+
+        func discard() {
+            SSL_free(session.ssl)
+            session.context.release()
+        }
+    }
+
+    func detach(_ slot: Int32) -> MovingSession {
+        counters.sessions -= 1
+        return MovingSession(session: sessions.remove(slot))
+    }
+
+    func attach(_ moving: MovingSession) -> Int32 {
+        if let ssl = moving.session.ssl {
+            BIO_set_data(SSL_get_rbio(ssl), pipe)
+            if moving.session.context.takeUnretainedValue().trust != nil {
+                refusedCertificate.observe(ssl)
+            }
+        }
+        counters.sessions += 1
+        return sessions.insert(moving.session)
     }
 
     private func leaveHandshake(_ slot: Int32) {

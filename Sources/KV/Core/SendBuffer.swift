@@ -21,6 +21,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case leaseGrant = 7
     /// Between a replica's home worker and the cluster loop: see `ConsensusMessages`.
     case entryProposal = 8
+    case markedProposal = 150
     case entryCommitted = 9
     case entryRefused = 10
     case leadership = 11
@@ -250,6 +251,8 @@ package final class SendBuffer {
 
     /// Determines which fields and commands an encoder may use.
     package var versions = VersionState()
+    /// Shared by the loops of a node. If it is nil, all entries are copied into the mail.
+    package var buffers: BufferExchange?
 
     package init() {}
 

@@ -37,6 +37,8 @@ package struct ReplicaProgress: Sendable {
     package internal(set) var isRecentlyActive = false
     /// If true, no appends are sent until the next heartbeat response.
     var isFlowPaused = false
+    /// Whether the last commit happened without this follower; see `RaftNode+Spares`.
+    var isSpare = false
     package internal(set) var isLearner: Bool
     var inflights: InflightWindow
     /// The latest read round that the follower has confirmed.
@@ -66,6 +68,7 @@ package struct ReplicaProgress: Sendable {
 
     private mutating func enter(_ state: State) {
         isFlowPaused = false
+        isSpare = false
         pendingSnapshot = 0
         self.state = state
         inflights.removeAll()

@@ -129,6 +129,7 @@ extension RaftNode {
             return false
         }
         log.commit(upTo: index)
+        if log.noticeLimit != .max { markSpares() }
         return true
     }
 }

@@ -23,11 +23,13 @@ extension RaftNode {
     /// Proposes a command whose commit the followers need not learn at once. They learn it with the
     /// next heartbeat, with the next entry that is proposed in another way, or with an append once
     /// `deferredNoticesMax` entries are committed. The leader applies the command as early as any
-    /// other.
-    package mutating func proposeDeferringNotice(_ payload: [UInt8]) -> ProposalResult {
+    /// other. For `skipsSpares`, see `RaftNode+Spares`.
+    package mutating func proposeDeferringNotice(
+        _ payload: [UInt8], skipsSpares: Bool = false
+    ) -> ProposalResult {
         guard role == .leader else { return propose(payload) }
         wake()
-        return propose([RaftEntry(payload: payload)], defersNotice: true)
+        return propose([RaftEntry(payload: payload)], defersNotice: true, skipsSpares: skipsSpares)
     }
 
     package static var deferredNoticesMax: UInt64 { 16 }
@@ -52,9 +54,9 @@ extension RaftNode {
     }
 
     /// Handles a proposal on the leader.
-    mutating func propose(_ entries: consuming [RaftEntry], defersNotice: Bool = false)
-        -> ProposalResult
-    {
+    mutating func propose(
+        _ entries: consuming [RaftEntry], defersNotice: Bool = false, skipsSpares: Bool = false
+    ) -> ProposalResult {
         if entries.isEmpty || table.position(of: id) == nil { return .dropped }
         if transferee != .none {
             lines.debug(
@@ -78,7 +80,11 @@ extension RaftNode {
             let isFarBehind = log.committed >= noticeLimit + Self.deferredNoticesMax
             log.noticeLimit = isFarBehind ? log.committed : noticeLimit
         }
-        broadcastAppend()
+        if skipsSpares, log.noticeLimit == noticeLimit {
+            sendAppendSkippingSpares()
+        } else {
+            broadcastAppend()
+        }
         return isIgnored ? .ignored(log.last) : .appended(log.last)
     }
 

@@ -65,6 +65,9 @@ struct LargePacketGate {
     private var inProgress: [(session: SessionRef, size: Int, until: Instant)] = []
     /// The total size of the packets in `inProgress` and of those in the `cleared` phase.
     private var inProgressBytes = 0
+    /// The bytes of large messages that the ranges were committing at the last review. They delay
+    /// further packets also after `inProgressTimeMax`, because the node itself is then behind.
+    private var committingBytes = 0
     /// The size of the largest recently routed message, and the instant until which it counts
     /// towards `mailAllowance`.
     private var routed = (size: 0, until: Instant.zero)
@@ -118,10 +121,12 @@ struct LargePacketGate {
     /// Returns the connections to resume, and the stalled ones, which make no progress while
     /// holding memory that others need.
     mutating func review(
-        budget: Int, now: Instant, isBusy: (SessionRef) -> Bool, isPaused: (SessionRef) -> Bool
+        budget: Int, now: Instant, committing: @autoclosure () -> Int,
+        isBusy: (SessionRef) -> Bool, isPaused: (SessionRef) -> Bool
     ) -> (resumed: [SessionRef], stalled: [SessionRef]) {
         let hasReleased = releaseFinished(now, isBusy)
         guard hasReleased || now >= nextReview else { return ([], []) }
+        committingBytes = committing()
         var resumed: [SessionRef] = []
         var stalled: [SessionRef] = []
         var needsPolling = !inProgress.isEmpty
@@ -204,9 +209,8 @@ struct LargePacketGate {
     }
 
     private mutating func takeTurn(_ size: Int) -> Bool {
-        guard inProgressBytes == 0 || inProgressBytes + size <= Self.inProgressBytesMax else {
-            return false
-        }
+        let ahead = max(inProgressBytes, committingBytes)
+        guard ahead == 0 || ahead + size <= Self.inProgressBytesMax else { return false }
         inProgressBytes += size
         return true
     }

@@ -18,6 +18,8 @@ package struct CommitNoticePolicy {
     /// The length of the current series of proposals, up to `busyProposals`.
     private var proposals = 0
     private var lastTick = 0
+    /// The proposals that still go to all followers because a commit was slow.
+    private var broadcastsLeft = 0
 
     package init() {}
 
@@ -33,8 +35,18 @@ package struct CommitNoticePolicy {
         return entry.byteCount <= Self.entryBytesMax && Self.startsWithCommands(entry)
     }
 
+    /// Counts a proposal whose notice is deferred, and returns whether it may skip the spare
+    /// followers. That is not tried often where disks or links are always slow.
+    mutating func skipsSpares() -> Bool {
+        guard broadcastsLeft > 0 else { return true }
+        broadcastsLeft -= 1
+        return false
+    }
+
+    mutating func noteSlowCommit() { broadcastsLeft = Self.busyProposals }
+
     /// A split is the only item of its entry, so the first item is enough to rule it out.
-    private static func startsWithCommands(_ entry: RawSpan) -> Bool {
+    static func startsWithCommands(_ entry: RawSpan) -> Bool {
         var reader = ByteReader(entry)
         do throws(ByteShortage) {
             _ = try LogEntry.readHead(entry, &reader)

@@ -20,7 +20,7 @@ extension ConsensusMachine {
         requestCheckpointOfHome(of: group)
     }
 
-    private func requestCheckpointOfHome(of group: RangeGroup) {
+    func requestCheckpointOfHome(of group: RangeGroup) {
         sendBuffer.send(.checkpointRequest, to: group.home) { $0.append(rangeID: group.range) }
     }
 

@@ -74,8 +74,7 @@ package final class ConsensusMachine {
     var groups = GroupTable()
     /// The bytes of in-memory entries over all groups.
     var logByteCount = 0
-    /// Groups that may have pending Raft output, in the order in which they were marked.
-    private var dirty: [RangeGroup] = []
+    private var agenda = GroupAgenda()
     /// The log writes of this turn, and those in flight.
     private var logBatcher: LogBatcher
     var random: SeededRandom
@@ -161,8 +160,12 @@ package final class ConsensusMachine {
     private func receiveFromHome(
         _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ home: WorkerAddress
     ) throws(ByteShortage) {
-        if kind == .entryProposal {
-            try propose(body, &reader, from: home)
+        if kind == .entryProposal || kind == .markedProposal {
+            let marks =
+                kind == .markedProposal
+                ? try MarkedProposal(body, reader: &reader)
+                : MarkedProposal(range: try reader.readRangeID(body), isTransient: false)
+            try propose(marks, body.extracting(reader.offset..<reader.end), from: home)
         } else if kind == .readRequest {
             read(try ReadPermit(body, reader: &reader))
         } else if kind == .entriesCovered {
@@ -275,38 +278,39 @@ package final class ConsensusMachine {
     }
 
     /// Processes the pending output of all groups and submits this turn's log batches. Afterwards
-    /// the send buffer holds all messages of the turn. `now` is used only for metrics.
+    /// the send buffer holds all messages of the turn.
     package func endTurn(now: Instant = .zero) {
-        while !dirty.isEmpty {
-            let work = dirty
-            dirty.removeAll(keepingCapacity: true)
-            for group in work {
-                group.isDirty = false
-                if !group.isClosed, group.node.hasReady { settle(group) }
-                measureCommits(of: group, now: now)
-            }
+        agenda.reviewWatches(now: now)
+        while let group = agenda.nextDirty() {
+            if !group.isClosed, group.node.hasReady { settle(group) }
+            measureCommits(of: group, now: now)
+            agenda.watch(group, now: now)
         }
         logBatcher.submit(tick: peers.ticks)
         if !peers.nodes.isEmpty { applyDetours() }
     }
 
-    func markDirty(_ group: RangeGroup) {
-        if group.isDirty { return }
-        group.isDirty = true
-        dirty.append(group)
-    }
+    /// When `endTurn` must be called even if no event occurs.
+    package var nextDeadline: Instant { agenda.nextDeadline }
+
+    func markDirty(_ group: RangeGroup) { agenda.markDirty(group) }
 
     // MARK: Proposals
 
     private func propose(
-        _ body: RawSpan, _ reader: inout ByteReader, from home: WorkerAddress
+        _ marks: MarkedProposal, _ rest: RawSpan, from home: WorkerAddress
     ) throws(ByteShortage) {
-        let range = try reader.readRangeID(body)
-        let entry = body.extracting(reader.offset..<reader.end)
+        let range = marks.range
+        var entry = rest.array
+        if let ticket = marks.ticket {
+            guard let deposited = sendBuffer.buffers?.take(ticket) else { throw ByteShortage() }
+            entry = deposited
+        }
         // If there is no group, the replica has been removed.
         var result = ProposalResult.dropped
         if let group = groups[range] {
             result = group.propose(entry, tick: peers.ticks)
+            if marks.isTransient, case .appended(let id) = result { noteTransient(id, of: group) }
             markDirty(group)
         }
         switch result {
@@ -319,6 +323,13 @@ package final class ConsensusMachine {
         }
     }
 
+    private func noteTransient(_ entry: EntryID, of group: RangeGroup) {
+        guard group.isAlone, peers.nodes.isEmpty,
+            group.unwritten.noteTransient(entry.index, groupCount: groups.count, tick: peers.ticks)
+        else { return }
+        requestCheckpointOfHome(of: group)
+    }
+
     /// Compacts the log, on disk and in memory, after the state store has covered it up to an
     /// entry.
     func cover(_ covered: CoveredEntries) {
@@ -326,8 +337,12 @@ package final class ConsensusMachine {
         if covered.index > group.covered.index {
             group.covered = covered
             // A follower that still needs these entries gets them from memory, or gets a snapshot.
-            batch(for: covered.range).compact(
-                covered.range, through: LogPosition(index: covered.index, term: covered.term))
+            let position = LogPosition(index: covered.index, term: covered.term)
+            if group.unwritten.drop(through: covered.index) {
+                batch(for: covered.range).reset(covered.range, to: position)
+            } else {
+                batch(for: covered.range).compact(covered.range, through: position)
+            }
             trim(group)
         }
         resumeSending(covered, group)
@@ -405,7 +420,7 @@ package final class ConsensusMachine {
     package func moveTails(of ranges: [RangeID], logBytes: Int) {
         guard logBytes > 2 * groups.values.reduce(0, { $0 + $1.tailBytes }) else { return }
         for range in ranges {
-            guard let group = groups[range], !logBatcher.isWriting(group),
+            guard let group = groups[range], !logBatcher.isWriting(group), group.unwritten.isEmpty,
                 group.node.appliedIndex == group.covered.index,
                 group.log.lastIndex > group.covered.index,
                 let tail = try? group.log.entries(
@@ -428,6 +443,11 @@ package final class ConsensusMachine {
             if entry.kind != .command {
                 committed.isMembershipChange = true
                 payload = change(entry, of: group)
+            } else if let buffers = sendBuffer.buffers, payload.count >= buffers.bytesMin,
+                CommitNoticePolicy.startsWithCommands(payload.span.bytes)
+            {
+                // The home worker must recognize a split from the message alone.
+                committed.ticket = buffers.deposit(payload)
             }
             sendBuffer.send(.entryCommitted, to: group.home) {
                 committed.encode(payload, into: &$0)

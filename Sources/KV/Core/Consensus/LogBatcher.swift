@@ -72,7 +72,7 @@ struct LogBatcher: ~Copyable {
         if let state = message.work?.hardState { group.wanted = state }
         let state = group.wanted
         let isVote = state.term != group.stored.term || state.vote != group.stored.vote
-        guard isVote || !message.entries.isEmpty else {
+        guard isVote || !message.entries.isEmpty && !group.unwritten.keep(message.entries) else {
             guard isWriting(group) else { return .durable }
             waiting[group.lastToken]?.append(PendingWrite(group: group, message: message))
             return .pending
@@ -85,6 +85,9 @@ struct LogBatcher: ~Copyable {
                 StoredVote(
                     replica: group.node.id.rawValue, term: state.term, vote: state.vote.rawValue,
                     commit: state.commit), of: group.range)
+        }
+        if !group.unwritten.isEmpty {
+            Self.put(group.unwritten.takeAll(), of: group.range, into: batch)
         }
         Self.put(message.entries, of: group.range, into: batch)
         waiting[batch.token, default: []].append(PendingWrite(group: group, message: message))
@@ -115,6 +118,7 @@ struct LogBatcher: ~Copyable {
 
     /// Passes this turn's batches to the log, the durable one first.
     mutating func submit(tick: Int) {
+        guard durable != nil || relaxed != nil else { return }
         for batch in [durable, relaxed] {
             guard let batch, batch.finish() > 0 else { continue }
             if batchesInFlight == 0 { lastDiskProgressTick = tick }

@@ -54,6 +54,9 @@ final class RangeGroup {
     var forcedIndex: UInt64 = 0
     var commitTimer = CommitTimer()
     private var commitNotices = CommitNoticePolicy()
+    /// Whether the `GroupAgenda` waits for a commit of this group.
+    var isWatched = false
+    var unwritten = UnwrittenEntries()
 
     init(
         home: WorkerAddress, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
@@ -72,9 +75,18 @@ final class RangeGroup {
         wanted = stored
     }
 
-    func propose(_ entry: RawSpan, tick: Int) -> ProposalResult {
-        commitNotices.defersNotice(of: entry, in: range.store, tick: tick)
-            ? node.proposeDeferringNotice(entry.array) : node.propose(entry.array)
+    func propose(_ entry: [UInt8], tick: Int) -> ProposalResult {
+        guard commitNotices.defersNotice(of: entry.span.bytes, in: range.store, tick: tick) else {
+            return node.propose(entry)
+        }
+        // A change of members waits for followers to catch up.
+        let skipsSpares = commitNotices.skipsSpares() && reconfiguration == nil
+        return node.proposeDeferringNotice(entry, skipsSpares: skipsSpares)
+    }
+
+    func stopSkippingSpares() {
+        commitNotices.noteSlowCommit()
+        node.sendToSpares()
     }
 
     func node(of replica: ReplicaID) -> NodeID? { members.node(of: replica) ?? met[replica] }

@@ -14,7 +14,7 @@ import Base
 /// A point operation is two binary searches that mostly compare words and seldom follow a pointer,
 /// even though the keys of one session or queue share a long prefix. A full chunk is split and an
 /// empty one is freed. Chunks are not merged otherwise, since queues drain from one end. A pair's
-/// memory is freed when the pair is removed. The engine has no size limit; each store enforces its
+/// memory comes from a `PairAllocator`. The engine has no size limit; each store enforces its
 /// own.
 package final class MemoryEngine: Engine {
     struct Entry {
@@ -82,19 +82,26 @@ package final class MemoryEngine: Engine {
     private static let blockOverhead = 8 + 16 + MemoryLayout<Entry>.stride
 
     private var chunks: [Chunk] = []
-    /// The chunk of the last lookup. The keys of one session tend to be accessed consecutively.
-    private var recent = 0
+    /// The position of the last lookup. The keys of one session tend to be accessed consecutively.
+    private var recent = Position(chunk: 0, index: 0, isFound: false)
+    private var allocator: PairAllocator
     /// The number of pairs and tombstones.
     package private(set) var count = 0
     /// The memory used by all pairs and tombstones.
     package private(set) var byteCount = 0
     private let isLayer: Bool
 
-    package init(isLayer: Bool = false) { self.isLayer = isLayer }
+    package init(isLayer: Bool = false) {
+        self.isLayer = isLayer
+        allocator = PairAllocator(usesSlabs: isLayer)
+    }
+
+    /// Like `byteCount`, but at least the memory that a layer keeps for reuse.
+    var heldBytes: Int { max(byteCount, allocator.slabBytes) }
 
     deinit {
         for chunk in chunks {
-            for index in 0..<chunk.size { chunk.entries[index].block.deallocate() }
+            for index in 0..<chunk.size { free(chunk.entries[index].block) }
             chunk.entries.deallocate()
         }
     }
@@ -174,12 +181,15 @@ package final class MemoryEngine: Engine {
         key(block).count + value(block).count + blockOverhead
     }
 
-    private static func block(
+    private func free(_ block: UnsafeMutableRawPointer) {
+        allocator.free(block, size: 8 &+ Self.key(block).count &+ Self.value(block).count)
+    }
+
+    private func makeBlock(
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32
     ) -> UnsafeMutableRawPointer {
-        invariant(value.count <= Int(lengthMask), "value too large: \(value.count) bytes")
-        let block = UnsafeMutableRawPointer.allocate(
-            byteCount: 8 + key.count + value.count, alignment: 8)
+        invariant(value.count <= Int(Self.lengthMask), "value too large: \(value.count) bytes")
+        let block = allocator.allocate(8 + key.count + value.count)
         block.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)
         block.storeBytes(
             of: UInt32(truncatingIfNeeded: value.count) | flags, toByteOffset: 4, as: UInt32.self)
@@ -203,10 +213,31 @@ package final class MemoryEngine: Engine {
 
     private func position(_ key: UnsafeRawBufferPointer) -> Position {
         let found = chunks.withUnsafeBufferPointer {
-            Self.position(key, in: $0, near: recent)
+            Self.position(key, in: $0, following: recent)
+                ?? Self.position(key, in: $0, near: recent.chunk)
         }
-        recent = found.chunk
+        recent = found
         return found
+    }
+
+    /// The position of a key that is at `last` or would be inserted right after it. That is where a
+    /// queue is consumed and appended to.
+    @inline(__always)
+    private static func position(
+        _ key: UnsafeRawBufferPointer, in chunks: UnsafeBufferPointer<Chunk>,
+        following last: Position
+    ) -> Position? {
+        guard last.chunk < chunks.count, last.index < chunks[last.chunk].size else { return nil }
+        let chunk = chunks[last.chunk]
+        let order = KeyOrder.compare(Self.key(chunk.entries[last.index].block), key)
+        if order == 0 { return Position(chunk: last.chunk, index: last.index, isFound: true) }
+        guard order < 0 else { return nil }
+        let next = Position(chunk: last.chunk, index: last.index &+ 1, isFound: false)
+        if next.index == chunk.size, last.chunk &+ 1 == chunks.count { return next }
+        let successor =
+            next.index < chunk.size
+            ? Self.key(chunk.entries[next.index].block) : chunks[last.chunk &+ 1].first
+        return KeyOrder.compare(successor, key) > 0 ? next : nil
     }
 
     private static func position(
@@ -287,7 +318,7 @@ package final class MemoryEngine: Engine {
             replace(chunk, index, key, value, flags)
             return
         }
-        let block = Self.block(key, value, flags)
+        let block = makeBlock(key, value, flags)
         byteCount += Self.byteCount(block)
         if chunks.isEmpty {
             let entries = UnsafeMutablePointer<Entry>.allocate(capacity: Self.chunkEntries)
@@ -339,11 +370,11 @@ package final class MemoryEngine: Engine {
             return
         }
         byteCount -= Self.byteCount(old)
-        let block = Self.block(key, value, kept)
+        let block = makeBlock(key, value, kept)
         byteCount += Self.byteCount(block)
         chunks[chunk].entries[index].block = block
         if index == 0 { chunks[chunk].refreshFirstKey() }
-        old.deallocate()
+        free(old)
     }
 
     /// Splits a full chunk in two. When appending at the end, the old chunk stays almost full, so
@@ -386,7 +417,7 @@ package final class MemoryEngine: Engine {
     private func remove(_ chunk: Int, _ index: Int) {
         let entries = chunks[chunk].entries
         byteCount -= Self.byteCount(entries[index].block)
-        entries[index].block.deallocate()
+        free(entries[index].block)
         (entries + index).moveInitialize(
             from: entries + index + 1, count: chunks[chunk].size - index - 1)
         chunks[chunk].count -= 1

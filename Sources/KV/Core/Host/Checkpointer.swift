@@ -77,7 +77,16 @@ struct Checkpointer: ~Copyable {
     }
 
     /// A checkpoint is due when the layers use more memory than this.
-    var layerBytesMax = RangeLimits.layerBytesMax
+    var layerBytesMax = RangeLimits.layerBytesMax {
+        didSet {
+            space.freedBytesMin = UInt64(max(layerBytesMax / 16, 1))
+            idle.bytesMin = layerBytesMax / 64
+        }
+    }
+    private var space = SpaceReclaimer()
+    private var idle = IdleCheckpoints()
+    /// Whether the next checkpoint is written because the ranges are idle.
+    private var isIdle = false
     /// The replicas that are moving from and to this worker.
     var moves = HomeMoves()
     /// The checksums that the store is computing, and the verifications that they belong to.
@@ -177,11 +186,12 @@ struct Checkpointer: ~Copyable {
                 StoreKind(rawValue: UInt8(index + 1)).map { ($0, engine.freeze()) }
             },
             states: changed.map { AppliedState($0).row },
-            covered: changed.map(\.covered))
+            covered: changed.map(\.covered), isIdle: exchange(&isIdle, with: false))
         for replica in changed {
             replica.coveredIndex = replica.logIndex
             replica.isStored = true
         }
+        space.noteCheckpoint(of: changed.map { SpaceReclaimer.Sample($0) })
         checkpoint = started
         storePort?.write(started)
     }
@@ -198,6 +208,7 @@ struct Checkpointer: ~Copyable {
     /// Has the store free a finished checkpoint, and drops the requests that it has fulfilled.
     mutating func release(_ done: Checkpoint) {
         storePort?.release(done)
+        startCompactions()
         let covered = Set(done.covered.map(\.range))
         checkpointRequests.removeAll(where: covered.contains)
     }
@@ -219,6 +230,40 @@ struct Checkpointer: ~Copyable {
         }
         if !checkpointRequests.isEmpty { isCheckpointWanted = true }
         return fulfilled
+    }
+
+    // MARK: Returning disk space and memory
+
+    /// Call this when a replica has been loaded from the store.
+    mutating func noteOpened(_ replica: RangeReplica) {
+        let request = space.open(SpaceReclaimer.Sample(replica))
+        storePort?.compact(request)
+    }
+
+    @inline(__always)
+    mutating func noteEntry(at now: Instant) {
+        space.noteChange(at: now)
+        idle.noteEntry(at: now)
+    }
+
+    /// When `review` is next needed.
+    var nextReview: Instant { min(space.nextReview, idle.nextReview) }
+
+    mutating func review(_ replicas: [RangeReplica], now: Instant) {
+        var needsCheckpoint =
+            space.nextReview <= now
+            && space.review(replicas.map { SpaceReclaimer.Sample($0) }, now: now)
+        let heldBytes = layers.reduce(0) { $0 + $1.heldBytes }
+        if idle.nextReview <= now, idle.review(layerBytes: heldBytes, now: now) {
+            (needsCheckpoint, isIdle) = (true, true)
+        }
+        // On a full disk, the node requests checkpoints itself when they fit.
+        if needsCheckpoint, storePort?.isDiskFull == false { isCheckpointWanted = true }
+        if !isWriting { startCompactions() }
+    }
+
+    private mutating func startCompactions() {
+        for request in space.takeRequests() { storePort?.compact(request) }
     }
 
     // MARK: Replacing and removing replicas

@@ -102,6 +102,20 @@ enum LogEntry {
         return (version, WallTime(milliseconds: try reader.readUInt64(bytes)))
     }
 
+    static func forEachItem(
+        in bytes: RawSpan, from offset: Int, _ replica: RangeReplica, _ body: (HostItem) -> Void
+    ) {
+        var reader = ByteReader(offset: offset, end: bytes.byteCount)
+        do throws(ByteShortage) {
+            if offset == 0 { _ = try readHead(bytes, &reader) }
+            while !reader.isAtEnd { body(try HostItem(bytes, reader: &reader)) }
+        } catch {
+            invariantFailed(
+                "an entry of \(replica.descriptor.id) is damaged at \(reader.offset) of "
+                    + "\(bytes.byteCount)")
+        }
+    }
+
     /// Whether a `CommittedEntry` splits its range. Such an entry contains no other item.
     static func isSplit(_ bytes: RawSpan) -> Bool {
         var reader = ByteReader(bytes)

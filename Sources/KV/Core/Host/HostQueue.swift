@@ -14,15 +14,38 @@ struct HostQueue: ~Copyable {
     private var offset = 0
     /// The offset of the item that `next` returned last.
     private var lastOffset = 0
+    /// The entries of the `committed` items that came by reference, in the order of those items.
+    private var attached: ArraySlice<[UInt8]> = []
+    private var attachedBytes = 0
 
     var isEmpty: Bool { arriving.isEmpty && offset == current.count }
-    var byteCount: Int { arriving.count + current.count - offset }
+    var byteCount: Int { arriving.count + current.count - offset + attachedBytes }
     var isFull: Bool { byteCount >= RangeLimits.hostQueueBytesMax }
 
     mutating func append(
         _ kind: EntryKind, from address: WorkerAddress, _ write: (inout ByteWriter) -> Void
     ) {
         HostItem.append(kind, from: address, to: &arriving, write)
+    }
+
+    mutating func attach(_ entry: [UInt8]) {
+        attached.append(entry)
+        attachedBytes += entry.count
+    }
+
+    mutating func takeAttached() -> [UInt8] {
+        // A slice keeps its removed elements alive.
+        let entry = exchange(&attached[attached.startIndex], with: [])
+        attached.removeFirst()
+        attachedBytes -= entry.count
+        return entry
+    }
+
+    /// Cuts a batch down to its envelope, without commands.
+    mutating func removeCommands(of item: inout HostItem) {
+        let start = Int(item.payload.offset)
+        current.patch(bigEndian: UInt32(0), at: start + CommandEnvelope.countOffset)
+        item.payload = ByteRange(offset: start, count: CommandEnvelope.headBytes)
     }
 
     /// Makes what has arrived so far available to `next`.

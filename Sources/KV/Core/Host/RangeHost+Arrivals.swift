@@ -80,6 +80,17 @@ extension RangeHost {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
         let start = kind == .refused ? reader.offset : 0
+        var head = ByteReader(body)
+        if kind == .committed, let ticket = try CommittedEntry(body, reader: &head).ticket {
+            guard sender.node == address.node, let entry = sendBuffer.buffers?.take(ticket) else {
+                throw ByteShortage()
+            }
+            if let replica = replicaByID[range] {
+                replica.queue.attach(entry)
+            } else {
+                checkpointer.moves.arrival(of: range)?.queue.attach(entry)
+            }
+        }
         guard let replica = replicaByID[range] else {
             let isHeld = holdForArrival(kind, of: range, from: sender) {
                 $0.append(body.extracting(start..<reader.end))

@@ -31,10 +31,13 @@ extension RangeHost {
 
     /// Puts an item into the entry that this turn proposes.
     func collect(_ item: HostItem, of replica: RangeReplica) {
-        let bytes = payload(of: item, replica)
         guard replica.isLeading else {
-            return refuse(item, RawSpan(_unsafeBytes: bytes), .notLeader)
+            return refuse(
+                item, RawSpan(_unsafeBytes: payload(of: item, replica)), .notLeader, replica)
         }
+        let isLarge = item.kind == .commands && item.payload.count >= OpenBatches.bytesMin
+        guard let item = isLarge ? replica.deduplicate(item) : item else { return }
+        let bytes = payload(of: item, replica)
         // A split gets its own entry, because a replica may have to pause before applying it.
         // A verification may start a checkpoint, which must not contain half an entry.
         let isAlone = item.kind == .split || item.kind == .verify
@@ -42,41 +45,31 @@ extension RangeHost {
         let time = time(of: replica)
         if replica.draft.isEmpty {
             let version = max(replica.version, sendBuffer.versions.active)
-            LogEntry.begin(&replica.draft, version: version, time: time)
+            LogEntry.begin(&replica.draft.bytes, version: version, time: time)
         }
         if item.kind == .commands {
             // The proposer may have learned of a new active version before this host.
-            LogEntry.raise(&replica.draft, to: CommandEnvelope.proposerVersion(bytes))
+            LogEntry.raise(&replica.draft.bytes, to: CommandEnvelope.proposerVersion(bytes))
             replica.queue.setTime(time, of: item)
         }
-        HostItem.append(item.kind, from: item.from, to: &replica.draft) {
-            $0.append(bytes)
-        }
-        if isAlone || replica.draft.count >= RangeLimits.entryBytesMax {
-            propose(replica)
-        }
+        let isOwn = item.from.node == address.node
+        replica.draft.append(item, bytes, isLocal: isOwn && replica.members.isAlone)
+        if isAlone || replica.draft.isFull { propose(replica) }
     }
 
     /// Sends the collected entry to consensus.
     func propose(_ replica: RangeReplica) {
         guard !replica.draft.isEmpty, let consensus else { return }
-        sendBuffer.send(.entryProposal, to: consensus) { writer in
-            EntryProposal.encode(replica.descriptor.id, replica.draft.bytes, into: &writer)
-        }
-        if replica.draft.count > RangeLimits.keptBytesMax {
-            replica.draft = ByteWriter(capacity: 0)
-        } else {
-            replica.draft.removeAll()
-        }
+        replica.draft.send(for: replica.descriptor.id, to: consensus, sendBuffer)
     }
 
     /// Handles an entry that consensus rejected. The proposer of each item in it retries soon.
     func handleRefusedEntry(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
-        forEachItem(in: bytes, from: 0, replica) { inner in
+        LogEntry.forEachItem(in: bytes, from: 0, replica) { inner in
             refuse(
                 inner, bytes.extracting(inner.payload.range),
-                replica.isLeading ? .busy : .notLeader)
+                replica.isLeading ? .busy : .notLeader, replica)
             if inner.kind == .due {
                 replica.isDueProposed = false
                 earliestDue = min(earliestDue, replica.due)
@@ -87,10 +80,13 @@ extension RangeHost {
         }
     }
 
-    private func refuse(_ item: HostItem, _ payload: RawSpan, _ status: ProposalStatus) {
+    private func refuse(
+        _ item: HostItem, _ payload: RawSpan, _ status: ProposalStatus, _ replica: RangeReplica
+    ) {
         guard item.kind == .commands else { return }
         var reader = ByteReader(payload)
         if let envelope = try? CommandEnvelope(payload, reader: &reader) {
+            replica.draft.open.remove(envelope)
             refuse(envelope, status, to: item.from)
         }
     }
@@ -99,11 +95,22 @@ extension RangeHost {
 
     /// Applies a committed entry and returns its cost against the turn's budget.
     func applyEntry(_ item: HostItem, to replica: RangeReplica) -> Int {
-        let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
+        let message = RawSpan(_unsafeBytes: payload(of: item, replica))
+        var reader = ByteReader(message)
+        guard let entry = try? CommittedEntry(message, reader: &reader) else {
+            invariantFailed("a committed entry of \(replica.descriptor.id) cannot be read")
+        }
+        checkpointer.noteEntry(at: now)
+        guard entry.ticket != nil else {
+            return apply(entry, message.extracting(reader.offset..<reader.end), to: replica)
+        }
+        return replica.queue.takeAttached().withRawSpan { apply(entry, $0, to: replica) }
+    }
+
+    private func apply(_ entry: CommittedEntry, _ bytes: RawSpan, to replica: RangeReplica) -> Int {
         var reader = ByteReader(bytes)
         var applied = 1
         do throws(ByteShortage) {
-            let entry = try CommittedEntry(bytes, reader: &reader)
             // The entry was committed before consensus learned of the snapshot, which already
             // contains it.
             if entry.index <= replica.installedIndex { return 1 }
@@ -126,25 +133,11 @@ extension RangeHost {
         } catch {
             invariantFailed("an entry of \(replica.descriptor.id) has no header")
         }
-        forEachItem(in: bytes, from: reader.offset, replica) { inner in
+        LogEntry.forEachItem(in: bytes, from: reader.offset, replica) { inner in
             applied += apply(
                 inner.kind, bytes.extracting(inner.payload.range), from: inner.from, to: replica)
         }
         return applied
-    }
-
-    private func forEachItem(
-        in bytes: RawSpan, from offset: Int, _ replica: RangeReplica, _ body: (HostItem) -> Void
-    ) {
-        var reader = ByteReader(offset: offset, end: bytes.byteCount)
-        do throws(ByteShortage) {
-            if offset == 0 { _ = try LogEntry.readHead(bytes, &reader) }
-            while !reader.isAtEnd { body(try HostItem(bytes, reader: &reader)) }
-        } catch {
-            invariantFailed(
-                "an entry of \(replica.descriptor.id) is damaged at \(reader.offset) of "
-                    + "\(bytes.byteCount)")
-        }
     }
 
     /// Applies one committed item. The steps are the same on every replica and in this order:
@@ -193,6 +186,7 @@ extension RangeHost {
         _ replica: RangeReplica
     ) throws(ByteShortage) -> Int {
         let envelope = try CommandEnvelope(bytes, reader: &reader)
+        if bytes.byteCount >= OpenBatches.bytesMin { replica.draft.open.remove(envelope) }
         observeEpoch(envelope.lane.node, envelope.lane.epoch, replica)
         let isStale = envelope.boundaryVersion != replica.descriptor.boundaryVersion
         switch replica.lanes.verdict(on: envelope.number, of: envelope.lane) {

@@ -36,7 +36,7 @@ final class RangeReplica {
     /// The node that leads, as far as consensus knows.
     var leaderNode: NodeID?
     /// The entry that this turn will propose; empty outside a turn.
-    var draft = ByteWriter(capacity: 0)
+    var draft: EntryDraft
     /// The range time: the largest leader timestamp in the log so far.
     var time: WallTime
     /// The highest cluster version in the log so far. Replicated.
@@ -97,6 +97,7 @@ final class RangeReplica {
         self.descriptor = descriptor
         members = GroupMembers(voters: descriptor.voters, learners: descriptor.learners)
         self.machine = machine
+        draft = EntryDraft(machine)
         self.engine = engine
         self.lanes = lanes
         self.appliedIndex = appliedIndex
@@ -123,6 +124,20 @@ final class RangeReplica {
     var isChanged: Bool { logIndex > coveredIndex }
 
     var hasWork: Bool { !queue.isEmpty || !reads.isEmpty }
+
+    /// Returns what must be logged of a large batch. That is nothing while an earlier copy is being
+    /// committed, and only the envelope once a copy has been applied.
+    func deduplicate(_ item: HostItem) -> HostItem? {
+        let bytes = RawSpan(_unsafeBytes: queue.bytes)
+        var reader = ByteReader(offset: Int(item.payload.offset), end: item.payload.end)
+        guard let envelope = try? CommandEnvelope(bytes, reader: &reader) else { return item }
+        guard envelope.number < lanes.next(of: envelope.lane) else {
+            return draft.open.insert(envelope, term: descriptor.leaderTerm) ? item : nil
+        }
+        var item = item
+        queue.removeCommands(of: &item)
+        return item
+    }
 
     /// Whether a newer message from the same sender has already arrived by another path. If not,
     /// records this message as the newest.

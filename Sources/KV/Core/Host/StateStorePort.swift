@@ -11,6 +11,8 @@ package protocol StateStorePort: AnyObject {
     func write(_ checkpoint: Checkpoint)
     /// Frees the layers of a written checkpoint. They are large, so this happens off the loop.
     func release(_ checkpoint: Checkpoint)
+    /// Returns the disk space of deleted rows in the background. No row changes.
+    func compact(_ request: CompactionRequest)
     /// Replaces a range's rows with a received snapshot; `completeInstall` follows.
     func install(_ range: RangeID, replacing bounds: KeyBounds?)
     /// Reads as many rows for a machine as one turn can load; `completeLoad` follows.
@@ -38,11 +40,14 @@ package final class Checkpoint: @unchecked Sendable {
     private let states: [(key: [UInt8], value: [UInt8])]
     /// The log entries that may be dropped once this checkpoint is written.
     package let covered: [CoveredEntries]
+    /// Whether the ranges are idle, so that the memory of the layers will not be reused soon.
+    let isIdle: Bool
 
     init(
         layers: [(store: StoreKind, layer: MemoryEngine)],
-        states: [(key: [UInt8], value: [UInt8])], covered: [CoveredEntries]
+        states: [(key: [UInt8], value: [UInt8])], covered: [CoveredEntries], isIdle: Bool
     ) {
+        self.isIdle = isIdle
         self.layers = layers
         self.states = states
         self.covered = covered

@@ -1,17 +1,35 @@
 import Base
 
-/// From a replica's home worker to the cluster loop: an entry to propose (`entryProposal`).
+/// From a replica's home worker to the cluster loop: an entry to propose.
 ///
 /// ```
-///  store u8 | range number u64 | entry to the end
+///  entryProposal:   store u8 | range number u64 | entry to the end
+///  markedProposal:  store u8 | range number u64 | flags u8 (1 transient, 2 deposited)
+///                   entry to the end, or its ticket u32 in the `BufferExchange`
 /// ```
 /// These messages never leave the node: they have no version.
-package enum EntryProposal {
-    package static func encode(
-        _ range: RangeID, _ entry: UnsafeRawBufferPointer, into writer: inout ByteWriter
-    ) {
+package struct MarkedProposal {
+    let range: RangeID
+    /// Whether the entry holds only `TransientCommands` of this node.
+    let isTransient: Bool
+    var ticket: UInt32?
+
+    package init(range: RangeID, isTransient: Bool) {
+        self.range = range
+        self.isTransient = isTransient
+    }
+
+    package func encode(into writer: inout ByteWriter) {
         writer.append(rangeID: range)
-        writer.append(entry)
+        writer.append(UInt8(isTransient ? 1 : 0) | (ticket == nil ? 0 : 2))
+        if let ticket { writer.append(bigEndian: ticket) }
+    }
+
+    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        range = try reader.readRangeID(bytes)
+        let flags = try reader.readUInt8(bytes)
+        isTransient = flags & 1 != 0
+        if flags & 2 != 0 { ticket = try reader.readUInt32(bytes) }
     }
 }
 
@@ -20,6 +38,7 @@ package enum EntryProposal {
 /// ```
 ///  store u8 | range number u64 | index u64 | term u64 | kind u8 (0 items, 1 members) | the entry,
 ///  or the group's members as they are now; to the end (empty: nothing to apply)
+///  kind 2: in place of the entry, its ticket u32 in the `BufferExchange`
 /// ```
 package struct CommittedEntry: Equatable, Sendable {
     package var range: RangeID
@@ -28,6 +47,7 @@ package struct CommittedEntry: Equatable, Sendable {
     package var term: UInt64
     /// Whether the payload is the group's members after a configuration change.
     package var isMembershipChange = false
+    var ticket: UInt32?
 
     package init(range: RangeID, index: UInt64, term: UInt64) {
         self.range = range
@@ -39,15 +59,22 @@ package struct CommittedEntry: Equatable, Sendable {
         writer.append(rangeID: range)
         writer.append(bigEndian: index)
         writer.append(bigEndian: term)
-        writer.append(isMembershipChange ? 1 : 0)
-        writer.append(entry)
+        if let ticket {
+            writer.append(2)
+            writer.append(bigEndian: ticket)
+        } else {
+            writer.append(isMembershipChange ? 1 : 0)
+            writer.append(entry)
+        }
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         range = try reader.readRangeID(bytes)
         index = try reader.readUInt64(bytes)
         term = try reader.readUInt64(bytes)
-        isMembershipChange = try reader.readUInt8(bytes) != 0
+        let kind = try reader.readUInt8(bytes)
+        isMembershipChange = kind == 1
+        if kind == 2 { ticket = try reader.readUInt32(bytes) }
     }
 }
 

@@ -23,7 +23,7 @@ final class LogSubmitter: LogPort {
         log = store.log
         written = store.written
         self.loop = loop
-        ring = loop.pollerKind == .uring ? WriteRing(waking: loop.handle) : nil
+        ring = WriteRing(loop)
     }
 
     func write(_ batch: LogBatch) { waiting.append(batch) }

@@ -130,12 +130,12 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     /// Writes the queued batches, stops the thread and closes the log. Must not be called from
-    /// `onComplete`.
+    /// `onComplete`, or before the loops have exited.
     package func stop() {
         queue.withLock { $0.isClosed = true }
         thread.stop()
         if let write = ringWrite {
-            guard let result = write.ring.takeResult(waiting: true) else { return }
+            guard let result = write.ring.takeResult() else { return }
             for batch in finishRingWrite(write, result) { onComplete(batch) }
         }
         // The thread has stopped, so write here whatever it had not started.
@@ -161,7 +161,7 @@ package final class LogWriter: @unchecked Sendable {
     package func startWrite(on ring: WriteRing?) {
         guard ringWrite == nil, claimLog() else { return }
         let start = now()
-        guard let ring, ring.isUsable, syncInterval == .zero, let lastSync,
+        guard let ring, syncInterval == .zero, let lastSync,
             start < lastSync + Self.ringPauseMax
         else { return wakeThread() }
         let group = queue.withLock { $0.byteCount > LogLimits.smallGroupBytesMax ? [] : $0.waiting }
@@ -169,13 +169,8 @@ package final class LogWriter: @unchecked Sendable {
             return wakeThread()
         }
         queue.withLock { $0.removeFirst(group.count) }
-        let write = RingWrite(ring: ring, group: group, start: start)
-        if ring.start(staged) {
-            ringWrite = write
-        } else {
-            // This blocks the loop once. The ring is not used again.
-            for batch in finishRingWrite(write, staged.perform()) { onComplete(batch) }
-        }
+        ringWrite = RingWrite(ring: ring, group: group, start: start)
+        ring.start(staged)
     }
 
     var isRingWriting: Bool { ringWrite != nil }

@@ -5,7 +5,7 @@ import EventLoops
 /// The cluster loop, which runs consensus for all ranges. It is a separate loop so that client load
 /// cannot delay it.
 ///
-/// Confined to its loop's thread. It passes mail between the home workers and `ConsensusMachine`,
+/// Confined to its loop's turns. It passes mail between the home workers and `ConsensusMachine`,
 /// passes batches between the machine and the log writer, and ticks the machine. It holds no
 /// policy.
 package final class ConsensusShell: LoopHandler, LinkOwner {
@@ -51,6 +51,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         links = cluster?.open(
             on: loop, owner: self, framing: LinkMailFraming(kind: MessageKind.linked.rawValue))
         if let gossipPart { beginGossip(gossipPart) }
+        sendBuffer.buffers = store.buffers
+        if cluster == nil, gossipPart == nil {
+            loop.lendTurns { [buffers = store.buffers] in buffers.isEmpty }
+        }
         scheduleTick()
     }
 
@@ -73,11 +77,19 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             if sender.node == node { follow(kind, body) }
             if kind == .gossipAddress { receiveGossipAddress(body) }
+            if kind == .raft, body.byteCount > Self.controlBytesMax, isWorkerBehind { return }
             machine.receive(kind, body, from: sender)
         }
         invariant(
             isWhole || sender.node != node, "damaged mail from loop \(sender.worker.rawValue)")
     }
+
+    /// While a worker has this much mail waiting, appends are dropped. The leader repeats them.
+    private static let mailBacklogMax = 64 << 20
+    /// A Raft message without entries is smaller than this.
+    private static let controlBytesMax = 256
+
+    private var isWorkerBehind: Bool { loop.largestMailBacklog > Self.mailBacklogMax }
 
     /// Updates the links when cluster membership or a node's address changes.
     private func follow(_ kind: MessageKind, _ body: RawSpan) {
@@ -135,6 +147,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         logPort.deliver(to: machine)
         stage.deliver(to: machine)
         machine.endTurn(now: loop.now)
+        loop.requestTurn(by: machine.nextDeadline)
         logPort.endTurn(mayPause: pacesSyncs && machine.mayDelayWrites)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {

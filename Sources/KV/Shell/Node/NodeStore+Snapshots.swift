@@ -17,8 +17,10 @@ extension NodeStore {
     }
 
     func remove(_ range: RangeID, _ bounds: KeyBounds, for worker: WorkerIndex) {
-        snapshots.run { [responses] stage throws(StoreError) in
+        snapshots.run { [responses, compactions] stage throws(StoreError) in
             try stage.remove(range, bounds)
+            let stored = AppliedState.stored(bounds, of: range.store)
+            compactions.submit(CompactionRequest(bounds: stored, liveBytes: 0))
             responses.put(.removed(range), worker: worker, token: 0)
         }
     }
@@ -64,7 +66,7 @@ final class SnapshotStageClient: SnapshotPort {
     func drop(_ range: RangeID) { store.snapshots.run { stage in stage.drop(range) } }
 
     func deliver(to machine: ConsensusMachine) {
-        for (number, response) in store.snapshotResponses.take(worker) {
+        store.snapshotResponses.take(worker) { number, response in
             switch response {
             case .read(let part): machine.completeRead(number, part)
             case .taken(let range, let end, let verdict):

@@ -55,6 +55,9 @@ package final class NodeStore: RangeSource, Sendable {
     /// The thread that reads the state for backups.
     package let exports: ExportThread
     private let checksums: ChecksumThread
+    let compactions: CompactionThread
+    /// Carries large entries between the workers and the cluster loop.
+    package let buffers = BufferExchange()
     let repair: StateRepair
     /// The damage for which the state store was replaced at this start, if any.
     package let discardedDamage: String?
@@ -71,8 +74,11 @@ package final class NodeStore: RangeSource, Sendable {
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
     /// Whether the job that raises the directory's format is queued. Only loop 0 queues it.
     private let isRaisingFormat = Guarded(false)
-    /// Counts the calls of `makeRoom` that requested a checkpoint.
-    private let requests = AtomicCells(count: 1)
+    /// Counts the calls of `makeRoom` that requested a checkpoint (0), and the consecutive calls of
+    /// `limitLog` that found a full segment (1).
+    private let requests = AtomicCells(count: 2)
+    /// A full segment is removed after this many calls of `limitLog`, however short the log is.
+    private static let fullSegmentCallsMax: UInt64 = 30
     /// 1 while the node considers its disk full, and otherwise 0.
     private let diskFull = AtomicCells(count: 1)
     private let sharedMetrics = Guarded(StoreMetrics())
@@ -102,9 +108,10 @@ package final class NodeStore: RangeSource, Sendable {
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
         exports = ExportThread(state, now: options.now)
         checkpoints = StateReader(
-            state, threadCount: 1, queueLimit: (4 + VerificationLimits.checksumsMax) * loops + 1)
+            state, threadCount: 1, queueLimit: (5 + VerificationLimits.checksumsMax) * loops + 1)
         snapshots = SnapshotThread(state, repair)
         checksums = ChecksumThread(workers: workerCount)
+        compactions = CompactionThread(state, directory)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
@@ -227,10 +234,18 @@ package final class NodeStore: RangeSource, Sendable {
         snapshots.run { [repair] _ in repair.fail("\(range.name) cannot be verified", error) }
     }
 
+    /// Lets a loop that was preempted drop its reference to a checkpoint before memory is trimmed.
+    private static let trimDelay = Duration.milliseconds(10)
+
     func release(_ checkpoint: Checkpoint) {
         // The last reference frees the checkpoint. The loop has released its own by the time the
         // job runs.
         _ = checkpoints.run { _ in withExtendedLifetime(checkpoint) {} }
+        guard checkpoint.isIdle else { return }
+        _ = checkpoints.run { _ in
+            BlockingPool.pause(Self.trimDelay)
+            ProcessMemory.trim()
+        }
     }
 
     /// Saves the addresses of the cluster's nodes for the next start. However often they change, at
@@ -269,7 +284,11 @@ package final class NodeStore: RangeSource, Sendable {
     /// are consumed quickly fill the log while barely changing the ranges, and an idle range pins
     /// old segments. Call it about once a second, from any thread.
     package func limitLog() {
-        guard excessLog != nil else { return }
+        compactions.retryPostponed()
+        let isOld = requests.add(1, 1) >= Self.fullSegmentCallsMax
+        let hasFullSegment = log.status.segmentCount > 1
+        if isOld || !hasFullSegment { requests.publish(1, 0) }
+        guard excessLog != nil || isOld && hasFullSegment && !isDiskFull else { return }
         for worker in 0..<workerCount {
             responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
         }
@@ -323,5 +342,6 @@ package final class NodeStore: RangeSource, Sendable {
         checkpoints.stop()
         checksums.stop()
         reader.stop()
+        compactions.stop()
     }
 }

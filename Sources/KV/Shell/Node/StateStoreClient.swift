@@ -50,6 +50,8 @@ package final class StateStoreClient: StateStorePort {
 
     package func release(_ checkpoint: Checkpoint) { store.release(checkpoint) }
 
+    package func compact(_ request: CompactionRequest) { store.compactions.submit(request) }
+
     package func install(_ range: RangeID, replacing bounds: KeyBounds?) {
         store.install(range, replacing: bounds, for: worker)
     }

@@ -261,6 +261,22 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         try RocksWriter(self, settings, Self.incoming(path), counter.add(0, 1))
     }
 
+    /// Rewrites the files that hold keys within `bounds`, and returns when that is done.
+    package func compact(_ bounds: KeyBounds) {
+        guard let bounds = try? closed(bounds) else { return }
+        let options: OpaquePointer = rocksdb_compactoptions_create()
+        defer { rocksdb_compactoptions_destroy(options) }
+        rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
+        bounds.start.withUnsafeBytes { start in
+            bounds.end.withUnsafeBytes { end in
+                rocksdb_compact_range_opt(
+                    database, options, start.characters, start.count, end.characters, end.count)
+            }
+        }
+    }
+
+    func cancelCompactions() { rocksdb_cancel_all_background_work(database, 0) }
+
     private func take(_ file: String) throws(StoreError) {
         try RocksProblem.check(path) { problem in
             file.withCString { name in

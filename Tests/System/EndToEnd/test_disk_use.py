@@ -1,0 +1,56 @@
+"""What a single node writes to its disk, and what it gives back."""
+
+import os
+import signal
+
+import harness
+
+
+class DiskUseTests(harness.ClusterTest):
+    @classmethod
+    def options(cls) -> dict[str, object]:
+        return {"loops": 2, "sysTopicsInterval": "1s"}
+
+    def metric(self, name: str) -> float:
+        return sum(value for key, value in self.node.metrics().items() if key.startswith(name))
+
+    def state_bytes(self) -> int:
+        try:
+            return sum(path.stat().st_size for path in self.node.data.rglob("*.sst"))
+        except FileNotFoundError:
+            return self.state_bytes()
+
+    def test_clean_sessions_and_statistics_write_nothing(self) -> None:
+        def writes_nothing() -> bool:
+            before = self.metric("apus_log_written_bytes_total")
+            with self.node.connect("app") as client:
+                for topic in ("response/1", "$share/workers/jobs"):
+                    self.assertEqual((client.subscribe(topic), client.unsubscribe(topic)), (1, 0))
+                client.subscribe("$SYS/broker/uptime")
+                for _ in range(3):
+                    client.receive()
+            return self.metric("apus_log_written_bytes_total") == before
+
+        # The start of the node may still be writing during the first attempt.
+        harness.wait_until(writes_nothing)
+
+    def test_persistent_subscription_between_clean_ones_survives_a_crash(self) -> None:
+        clean = self.connect(self.node, "clean")
+        clean.subscribe("a/b")
+        with self.node.connect("kept", version=4, clean=False) as kept:
+            kept.subscribe("a/b")
+        clean.unsubscribe("a/b")
+        self.node.restart(signal.SIGKILL)
+        self.assertEqual(self.connect(self.node).publish("a/b", "after"), 0)
+        self.assertEqual(self.connect(self.node, "kept", version=4, clean=False).receive().payload, b"after")
+
+    def test_space_returns_after_a_queue_is_deleted(self) -> None:
+        with self.node.connect("away", version=4, clean=False) as away:
+            away.subscribe("images")
+        camera = self.connect(self.node)
+        for _ in range(8):
+            self.assertEqual(camera.publish("images", os.urandom(1 << 20)), 0)
+        self.node.restart()
+        self.assertGreater(self.state_bytes(), 8 << 20)
+        self.node.api("DELETE", "/sessions/away?discard=true")
+        harness.wait_until(lambda: self.state_bytes() < 1 << 20, "the state store has shrunk")
