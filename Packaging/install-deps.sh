@@ -8,7 +8,7 @@
 #   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
-#   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
+#   Packaging/install-deps.sh --bench    also valgrind and strace, with which `make bench-check` counts
 #   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
 #   Packaging/install-deps.sh --console  also the browser that `make console-test` drives
 #   Packaging/install-deps.sh --deb      also what `make deb` needs
@@ -78,6 +78,7 @@ if [ "${1:-}" = "--examples" ]; then
     need_command openssl openssl
 fi
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
+[ "${1:-}" != "--bench" ] || need_command strace strace
 [ "${1:-}" != "--deb" ] || need_command dpkg-shlibdeps dpkg-dev
 
 if [ "${1:-}" = "--console" ]; then

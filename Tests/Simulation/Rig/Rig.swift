@@ -206,6 +206,7 @@ package final class Rig {
             let worker = settings.makeWorker(
                 port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime(of: node),
                 source: disk, storePort: storePort)
+            worker.sendBuffer.buffers = loop.sendBuffer.buffers
             worker.host.layerBytesMax = options.layerBytesMax
             return RigWorker(worker: worker, port: port, storePort: storePort)
         }

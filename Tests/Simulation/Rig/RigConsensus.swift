@@ -27,9 +27,10 @@ final class RigConsensus {
             recovery: recovery,
             awaited: Set(disk.states.map(\.descriptor.id)), options: options)
         nextTick = now
+        sendBuffer.buffers = BufferExchange(bytesMin: 256)
     }
 
-    var nextDeadline: Instant { log.isIdle && snapshots.isIdle ? nextTick : .zero }
+    var nextDeadline: Instant { log.isIdle && snapshots.isIdle ? min(nextTick, machine.nextDeadline) : .zero }
 
     func receive(_ block: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
@@ -53,6 +54,6 @@ final class RigConsensus {
         }
         for batch in log.takeWritten() { machine.complete(batch) }
         snapshots.work(for: machine, at: step)
-        machine.endTurn()
+        machine.endTurn(now: now)
     }
 }

@@ -64,6 +64,7 @@ extension Worker {
     private func reviewLargePackets() {
         let (resumed, stalled) = largePackets.review(
             budget: LargePacketGate.budget(limits, overload.pressure), now: now,
+            committing: client.largeBatchBytes(at: now),
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0

@@ -36,6 +36,8 @@ extension Worker: CommandSplitter {
 
     /// An outbox would retry a failed insert behind the inserts of its later messages.
     package func waitsWithoutTimeout(_ token: UInt64) -> Bool {
+        // A timeout would disconnect a subscriber because others keep its range busy.
+        if case .acknowledge = operations.operation(token) { return true }
         guard case .insert(let task) = operations.operation(token), let tracker = task.tracker
         else { return false }
         return trackers[tracker].pointee.origin.outboxSource != nil

@@ -128,7 +128,7 @@ extension LinkMachine {
         let connection = connections.remove(slot)
         connectionList.removeAll { $0 == slot }
         waiting.removeAll { $0 == slot }
-        counters.ended += 1
+        if !connection.isMoving { counters.ended += 1 }
         guard connection.phase != .ending, connection.isOutgoing else { return }
         lost(connection.peer, failure, wasSteady: isSteady(connection))
         reportEvents()
@@ -188,6 +188,13 @@ extension LinkMachine {
             return bytes.count
         case .whole(let hello, let size):
             let verdict = validate(hello)
+            // Raft messages should neither wake a worker nor wait for one.
+            if verdict == .welcome, hello.identity.address.worker == .consensus,
+                port.moveToClusterLoop(connections[pointer: slot].pointee.key)
+            {
+                connections[pointer: slot].pointee.isMoving = true
+                return 0
+            }
             respond(slot, verdict)
             guard verdict == .welcome else {
                 turnAway(slot, hello, verdict)

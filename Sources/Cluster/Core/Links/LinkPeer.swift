@@ -66,6 +66,8 @@ struct LinkConnection {
     /// The backlogged local loop for which reading is paused, if any.
     var waitsFor: WorkerIndex?
     var hasReportedMisaddressing = false
+    /// Whether the connection continues on the cluster loop.
+    var isMoving = false
 
     var isOutgoing: Bool { peer >= 0 }
 }

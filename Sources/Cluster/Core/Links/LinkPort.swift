@@ -30,6 +30,10 @@ package protocol LinkPort: AnyObject {
     func append(_ connection: LinkKey, _ bytes: UnsafeRawBufferPointer)
     func appendShared(_ connection: LinkKey, _ block: SharedBlock, _ part: Range<Int>)
 
+    /// Hands an accepted connection, with its unconsumed input, to this node's cluster loop. The
+    /// port later calls `closed`. Returns false if the connection stays here.
+    func moveToClusterLoop(_ connection: LinkKey) -> Bool
+
     /// Returns whether this node has a loop with that index.
     func hasLoop(_ worker: WorkerIndex) -> Bool
     /// Sends one message, given as two parts, to another loop of this node. That loop receives it
@@ -42,4 +46,9 @@ package protocol LinkPort: AnyObject {
     /// Delivers a block addressed to this loop.
     func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
     func report(_ event: LinkEvent)
+}
+
+extension LinkPort {
+    /// By default, blocks for the cluster loop are forwarded by mail.
+    package func moveToClusterLoop(_ connection: LinkKey) -> Bool { false }
 }

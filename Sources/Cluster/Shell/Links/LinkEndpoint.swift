@@ -51,8 +51,8 @@ package struct LinkMailFraming: Sendable {
 ///     …; switch links.send(block, to: place, .lasting) { … }; …
 ///     links.endTurn()                               // last
 /// ```
-/// Each loop has its own peer addresses. If the cluster loops have their own listeners, each can
-/// connect directly to the others, so their traffic does not wait for any worker.
+/// Each loop has its own peer addresses. A worker that accepts a connection from another node's
+/// cluster loop moves it to its own cluster loop, so that traffic does not wait for any worker.
 ///
 /// `owns` checks a connection's slot: links use slots of -2 and below, and the handler uses 0 and
 /// above. The handler defines the content of blocks and decides what to do when a link is full. See

@@ -107,6 +107,12 @@ final class LinkShell: LinkPort {
         loop.appendShared(id(connection), block, part)
     }
 
+    func moveToClusterLoop(_ connection: LinkKey) -> Bool {
+        guard hasLoop(.consensus), loop.worker != loop.options.clusterLoop else { return false }
+        loop.moveToClusterLoop(id(connection))
+        return true
+    }
+
     func hasLoop(_ worker: WorkerIndex) -> Bool {
         worker == .consensus
             ? loop.options.hasClusterLoop : Int(worker.rawValue) < loop.options.workers

@@ -188,6 +188,7 @@ package final class RangeHost {
         map.insert([replica.descriptor])
         replica.machine.rangeChanged(replica.descriptor)
         replica.nextDue = replica.machine.nextDue
+        checkpointer.noteOpened(replica)
         sendReplicaOpened(of: replica)
     }
 
@@ -248,6 +249,7 @@ package final class RangeHost {
         if earliestDue <= wallTime { proposeDue() }
         runPeriodicTasks()
         if checkpointer.hasReplacements { replaceIfPossible() }
+        if checkpointer.nextReview <= now { checkpointer.review(replicas, now: now) }
         if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }
         if splits.isAwaited, !isStillCopying() { resumeAfterCopying() }
         return !delayed.isEmpty || !active.isEmpty
@@ -296,7 +298,8 @@ package final class RangeHost {
     /// late.
     package func nextDeadline(now: Instant, wallTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
-        let due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
+        var due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
+        due = min(due, checkpointer.nextReview)
         if earliestDue == .distantFuture { return due }
         let wait =
             earliestDue > wallTime ? earliestDue.milliseconds - wallTime.milliseconds : 0

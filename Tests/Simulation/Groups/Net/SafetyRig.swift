@@ -240,7 +240,11 @@ extension SafetyRig {
         proposalCount += 1
         var writer = ByteWriter()
         writer.append(bigEndian: proposalCount)
-        _ = replica.node.propose(writer.array)
+        if proposalCount % 64 < 32 {
+            _ = replica.node.propose(writer.array)
+        } else {
+            _ = replica.node.proposeDeferringNotice(writer.array, skipsSpares: true)
+        }
     }
 
     /// Compacts the log up to the last applied entry. A restart then begins from that state.

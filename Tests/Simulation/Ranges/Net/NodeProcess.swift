@@ -178,7 +178,7 @@ package final class NodeProcess {
         }
         for batch in log.takeWritten() { consensus.complete(batch) }
         snapshots.work(for: consensus, at: step)
-        consensus.endTurn()
+        consensus.endTurn(now: node.now)
     }
 
     private func carry(

@@ -125,6 +125,8 @@ package final class SimulatedStateStorePort: StateStorePort {
 
     package func release(_ checkpoint: Checkpoint) {}
 
+    package func compact(_ request: CompactionRequest) {}
+
     package func install(_ range: RangeID, replacing bounds: KeyBounds?) {
         add(.install(range, bounds))
     }
