@@ -38,6 +38,8 @@ extension Worker: CommandSplitter {
     /// of its later messages.
     package func timeout(of token: UInt64) -> CommandTimeout {
         let operation = operations.operation(token)
+        // A timeout would disconnect a subscriber because others keep its range busy.
+        if case .acknowledge = operation { return .never }
         if case .outboxPut = operation { return .shared }
         if case .retain(let task) = operation, task.origin.connection != nil { return .shared }
         guard case .insert(let task) = operation, let tracker = task.tracker else { return .own }
