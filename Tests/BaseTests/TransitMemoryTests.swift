@@ -31,6 +31,16 @@ struct TransitMemoryTests {
         pool.give(blocks[1].baseAddress!, capacity: 4096)
     }
 
+    @Test("a pool keeps only as many blocks of another pool as it has needed itself")
+    func foreignBlocks() {
+        var sender = BlockPool()
+        var receiver = BlockPool()
+        sender.give(receiver.take(atLeast: 4096).baseAddress!, capacity: 4096)
+        for _ in 0..<10 { receiver.give(sender.take(atLeast: 4096).baseAddress!, capacity: 4096) }
+        let kept = receiver.bytesKept
+        #expect(kept == 4096)
+    }
+
     @Test("a ring returns every word in order and rejects a push when full")
     func ringInOrder() {
         let ring = SPSCRing.allocate(capacity: 4)

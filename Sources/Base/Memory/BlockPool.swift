@@ -6,14 +6,17 @@
 /// ```
 /// A block is an address and a capacity, and the capacity alone determines its class. Each block is
 /// a separate allocation, so it may be returned to any pool: mail blocks are taken from one loop's
-/// pool and returned to another's. The pool keeps at most `keepMax` bytes per class and frees the
-/// rest.
+/// pool and returned to another's. In each class, the pool keeps no more blocks than it has had to
+/// allocate, and at most `keepMax` bytes. A loop that receives more mail than it sends thus frees
+/// the surplus.
 @usableFromInline
 package struct BlockPool: ~Copyable {
-    /// The free list of one size class: its first block and its length.
+    /// The free list of one size class.
     @usableFromInline struct FreeList {
         @usableFromInline var head: UnsafeMutableRawPointer?
-        @usableFromInline var count: Int
+        /// The number of blocks that the list may hold, and how many of them it lacks.
+        @usableFromInline var limit: Int32
+        @usableFromInline var room: Int32
     }
 
     @inlinable static var classCount: Int { 5 }
@@ -34,7 +37,7 @@ package struct BlockPool: ~Copyable {
     package init(keepMax: Int = 4 * 1024 * 1024) {
         self.keepMax = keepMax
         lists = .allocate(capacity: Self.classCount)
-        lists.initialize(repeating: FreeList(head: nil, count: 0), count: Self.classCount)
+        lists.initialize(repeating: FreeList(head: nil, limit: 0, room: 0), count: Self.classCount)
         bytesInUseStorage = 0
         bytesKeptStorage = 0
     }
@@ -81,9 +84,13 @@ package struct BlockPool: ~Copyable {
         bytesInUseStorage &+= capacity
         if index < Self.classCount, let block = lists[index].head {
             lists[index].head = block.load(as: UnsafeMutableRawPointer?.self)
-            lists[index].count &-= 1
+            lists[index].room &+= 1
             bytesKeptStorage &-= capacity
             return UnsafeMutableRawBufferPointer(start: block, count: capacity)
+        }
+        if index < Self.classCount, Int(lists[index].limit &+ 1) &* capacity <= keepMax {
+            lists[index].limit &+= 1
+            lists[index].room &+= 1
         }
         return .allocate(byteCount: capacity, alignment: 16)
     }
@@ -93,10 +100,10 @@ package struct BlockPool: ~Copyable {
     package mutating func give(_ block: UnsafeMutableRawPointer, capacity: Int) {
         bytesInUseStorage &-= capacity
         let index = Self.classIndex(holding: capacity)
-        if index < Self.classCount, (lists[index].count &+ 1) &* capacity <= keepMax {
+        if index < Self.classCount, lists[index].room > 0 {
             block.storeBytes(of: lists[index].head, as: UnsafeMutableRawPointer?.self)
             lists[index].head = block
-            lists[index].count &+= 1
+            lists[index].room &-= 1
             bytesKeptStorage &+= capacity
         } else {
             block.deallocate()
