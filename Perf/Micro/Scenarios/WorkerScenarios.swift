@@ -61,6 +61,12 @@ enum WorkerScenarios {
             name: "worker-subscribe", what: "SUBSCRIBE and UNSUBSCRIBE of one filter, acknowledged",
             count: 500, make: { subscribe() }),
         Scenario(
+            name: "worker-subscribe-stored", what: "the same in a persistent session", count: 200,
+            make: { subscribe(expirySeconds: 3_600) }),
+        Scenario(
+            name: "worker-subscribe-stored-3k", what: "the same beside 3,000 other filters",
+            count: 200, make: { subscribe(expirySeconds: 3_600, others: 3_000) }),
+        Scenario(
             name: "worker-connect", what: "connection, CONNECT, DISCONNECT, close", count: 200,
             make: { connect() }),
         Scenario(name: "worker-ping", what: "PINGREQ answered, 20 per read", make: { ping() }),
@@ -337,14 +343,18 @@ enum WorkerScenarios {
                 publisher.send(block)
                 sum &+= UInt64(subscriber.receive(block.count)[0])
             }
-            withExtendedLifetime(stage) {}
+            // Freeing `other` would close its connection and remove its filters.
+            withExtendedLifetime((stage, other)) {}
             return sum
         }
     }
 
-    private static func subscribe() -> (Int) -> UInt64 {
+    private static func subscribe(expirySeconds: UInt32 = 0, others: Int = 0) -> (Int) -> UInt64 {
         let stage = WorkerFixture(workers: 1)
-        let client = stage.client()
+        let client = stage.client(expirySeconds: expirySeconds)
+        for start in stride(from: 0, to: others, by: 100) {
+            client.subscribe((start..<start + 100).map { "site/device/\($0)/command" })
+        }
         var writer = ByteWriter()
         let options = SubscriptionOptions(
             maximumQoS: .atLeastOnce, noLocal: false, retainAsPublished: false,
