@@ -23,6 +23,8 @@ final class InboxHarness {
     /// Pending reads. They complete immediately unless `holdsReads` is set.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
     var holdsReads = false
+    /// The number of rows that the machine needed when it was rebuilt.
+    private(set) var loadedRows = 0
 
     static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let tenant: [UInt8] = Array("acme".utf8)
@@ -208,13 +210,16 @@ final class InboxHarness {
     /// Returns a harness whose machine is rebuilt from the stored rows, in key order.
     func rebuilt(isLeader: Bool = false, bounds: KeyBounds = .all) -> InboxHarness {
         let machine = InboxMachine(options: .init(home: Self.home, hashSeed: 99))
+        var loadedRows = 0
         for key in store.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             if bounds.contains(key), let value = store[key] {
+                if !key.lexicographicallyPrecedes(machine.nextKeyToLoad) { loadedRows += 1 }
                 machine.load(key: key.span.bytes, value: value.span.bytes)
             }
         }
         let other = InboxHarness(machine: machine, now: now)
         other.engine.pairs = store
+        other.loadedRows = loadedRows
         other.index = index
         other.term = term
         other.isLeader = isLeader

@@ -6,8 +6,10 @@ import Testing
 /// A leader and a follower that apply the same commands, including those that the leader issues
 /// itself.
 private final class ReplicaPair {
-    let leader = InboxHarness()
+    let leader: InboxHarness
     var follower = InboxHarness(leads: false)
+
+    init(leader: InboxHarness = InboxHarness()) { self.leader = leader }
 
     /// Connects a client on the leader, and rebuilds the follower from the leader's rows.
     func connect(_ client: inout TestClient, limits: QueueLimits, cleanStart: Bool = false) throws {
@@ -169,6 +171,46 @@ struct PagingTests {
         pair.expectSame(anna)
         try pair.connect(&anna, limits: limits)
         #expect(pair.drain(anna) == Array(0..<3_000))
+    }
+
+    @Test("a start skips most rows of a long queue, and then delivers all", arguments: [0, 3_000])
+    func skipsRows(size: Int) throws {
+        var anna = try offline("anna", limits)
+        pair.insert(0..<1_300, to: [anna], limits: limits, size: size)
+        let restarted = ReplicaPair(leader: pair.leader.rebuilt(isLeader: true))
+        #expect(restarted.leader.loadedRows < 550)
+        #expect(
+            restarted.leader.machine.holdings.map(\.amounts)
+                == pair.leader.machine.holdings.map(\.amounts))
+        restarted.leader.lead()
+        try restarted.connect(&anna, limits: limits)
+        #expect(restarted.drain(anna) == Array(0..<1_300))
+        #expect(restarted.leader.store.count == 2)
+    }
+
+    @Test("a replica that restarts within a block writes the same summaries as the others")
+    func sameSummaries() throws {
+        var anna = TestClient("anna")
+        try pair.connect(&anna, limits: limits)
+        pair.insert(0..<900, to: [anna], limits: limits)
+        pair.disconnect(anna)
+        pair.follower = pair.leader.rebuilt()
+        pair.insert(900..<1_100, to: [anna], limits: limits)
+        pair.expectSame(anna)
+        // The meta and counters rows, and the blocks from 512 and 768.
+        #expect(pair.leader.store.count == 1_100 + 4)
+    }
+
+    @Test("no summary is written before the cluster version allows it")
+    func noSummaries() throws {
+        let anna = try offline("anna", limits)
+        for host in [pair.leader, pair.follower] { host.version = .legacy }
+        pair.insert(0..<900, to: [anna], limits: limits)
+        #expect(pair.leader.store.count == 900 + 2)
+        pair.follower = pair.leader.rebuilt()
+        pair.leader.version = pair.follower.version
+        pair.insert(900..<1_100, to: [anna], limits: limits)
+        pair.expectSame(anna)
     }
 
     @Test("paged messages expire")

@@ -22,20 +22,21 @@ struct StaleRouteTests {
 
     @Test(
         "a session gets such a message only while it has a matching subscription",
-        arguments: ["a/+", "$oshare/g/a/#"])
-    func checked(filter: String) throws {
+        arguments: ["a/+", "+/b", "a/b", "a/b/#", "$oshare/g/a/#"], [0, 100])
+    func checked(filter: String, others: Int) throws {
         let host = InboxHarness()
         var anna = TestClient("anna")
         try anna.connect(host)
         anna.credit(host)
+        let filters = [filter] + (0..<others).map { $0 % 2 == 0 ? "b/a/\($0)" : "$oshare/\($0)/+" }
         let subscribe = SubscribeCommand(
             session: anna.session, ownerEpoch: anna.epoch,
-            subscriptions: [.init(filter: Array(filter.utf8), options: 0)])
+            subscriptions: filters.map { .init(filter: Array($0.utf8), options: 0) })
         host.apply(.subscribe(subscribe))
         var terms = InsertTerms(
             limits: QueueLimits(messagesMax: 9, bytesMax: 0, policy: .dropNewest))
         terms.hasStaleRoutes = true
-        let messages = ["a/b", "b/a"].map {
+        let messages = ["a/b", "b/a", "$x/b"].map {
             InsertCommand.Message(
                 record: record(topic: $0), terms: terms, receivers: [anna.receiver(qos: 0)])
         }

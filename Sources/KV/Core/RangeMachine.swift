@@ -67,6 +67,9 @@ package protocol RangeMachine: AnyObject {
     /// method.
     func load(key: RawSpan, value: RawSpan)
 
+    /// `load` ignores the pairs before this key, so its caller need not read them.
+    var nextKeyToLoad: [UInt8] { get }
+
     /// Replicated state that cannot be derived from the stored pairs. It is stored alongside them
     /// and passed to `load(summary:)` before the pairs are loaded. At most
     /// `RangeLimits.summaryBytesMax`.
@@ -135,6 +138,18 @@ package struct RangeSize: Equatable, Sendable {
 }
 
 extension RangeMachine {
+    package var nextKeyToLoad: [UInt8] { [] }
+
+    /// Loads one scan of the state store, whose keys begin with the store's number. Returns the key
+    /// at which the next scan starts, or nil if no needed row is left before `end`.
+    package func load(_ rows: StateRows, before end: [UInt8]?) -> [UInt8]? {
+        rows.forEach { key, value in load(key: key.extracting(1..<key.byteCount), value: value) }
+        guard let next = rows.next else { return nil }
+        let wanted = [next[0]] + nextKeyToLoad
+        guard KeyOrder.compare(next, wanted) < 0 else { return next }
+        return end.map { KeyOrder.compare(wanted, $0) < 0 } == false ? nil : wanted
+    }
+
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
     package func notifyLoops(_ output: MachineOutput) {}
     /// Does nothing by default, for machines that count no usage.

@@ -22,6 +22,7 @@ struct MemoryTests {
         Part(name: "ConnectionRecord", bytes: EventLoop.recordSize, ceiling: 72),
         Part(name: "a timer", bytes: TimerWheel.nodeBytes, ceiling: 32),
         Part(name: "an owner", bytes: InboxMachine.ownerCellBytes, ceiling: 32),
+        Part(name: "an inbox record", bytes: InboxMachine.connectedSessionBytes, ceiling: 192),
     ]
 
     @Test("each per-connection structure stays within its size limit", arguments: parts)

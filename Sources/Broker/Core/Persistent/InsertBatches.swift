@@ -91,6 +91,13 @@ final class InsertBatches {
         var encoder: InsertEncoder
         var receivers = ReceiverNames()
 
+        /// The command's share of its tenant's window, in queue entries. The further messages of a
+        /// batch count less: they take a fraction of the work, and no socket write of their own.
+        var weight: Int {
+            receivers.count + encoder.messageCount / 4
+                + encoder.bytes.count / WorkerLimits.storedBytesPerEntry
+        }
+
         fileprivate init(range: RangeID, bucket: UInt16, tenant: [UInt8]) {
             self.range = range
             self.bucket = bucket
@@ -98,6 +105,8 @@ final class InsertBatches {
         }
     }
 
+    /// The messages that follow the current one to its only receiver; see `Worker+StoreBatch`.
+    var following: StoredPublishBatch?
     private var tenant: [UInt8] = []
     private var source: OutboxSource?
     private var expiry: UInt32?
@@ -137,6 +146,10 @@ final class InsertBatches {
             clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
             subscriptionIDs: receiver.subscriptionIDs)
         batch.receivers.append(receiver.clientID)
+        guard var packets = following.take() else { return }
+        batch.encoder.repeatMessage(count: packets.count) {
+            packets.removeFirst(like: message).appendRecord(into: &$0)
+        }
     }
 
     /// Finishes each command and passes it to `body`.
@@ -159,10 +172,10 @@ final class InsertBatches {
             break
         }
         if openCount < batches.count {
-            batches[openCount].range = range
-            batches[openCount].bucket = bucket
-            batches[openCount].encoder.restart(tenant: tenant)
-            batches[openCount].receivers = ReceiverNames()
+            let spare = batches[openCount]
+            (spare.range, spare.bucket) = (range, bucket)
+            spare.encoder.restart(tenant: tenant)
+            spare.receivers.removeAll()
         } else {
             batches.append(Batch(range: range, bucket: bucket, tenant: tenant))
         }

@@ -24,6 +24,11 @@ struct ReceiverNames {
         bytes.append(contentsOf: clientID)
     }
 
+    mutating func removeAll() {
+        if !bytes.isEmpty || !starts.isEmpty { self = ReceiverNames() }
+        (count, inlineCount) = (0, 0)
+    }
+
     /// The client IDs at the given indices.
     func chosen(_ positions: [Int]) -> ReceiverNames {
         var names = ReceiverNames()

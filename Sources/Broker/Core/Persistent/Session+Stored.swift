@@ -32,14 +32,17 @@ extension Session {
     /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
     /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
     /// up by messages from shared groups or an earlier leader.
-    func mayPush(_ entry: PushMessage.Entry) -> Bool {
-        if flags.contains(.outputHeld), !entry.flags.owesPubrel { return false }
-        if entry.flags.qos == 0 { return true }
+    func mayPush(_ sequence: UInt64, _ pushed: PushFlags) -> Bool {
+        if flags.contains(.outputHeld), !pushed.owesPubrel { return false }
+        if pushed.qos == 0 { return true }
         // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
         // in between.
-        return windows.outbound.hasRoom(for: entry.sequence)
-            && (entry.flags.owesPubrel || windows.hasSendQuota)
+        return windows.outbound.hasRoom(for: sequence)
+            && (pushed.owesPubrel || windows.hasSendQuota)
     }
+
+    /// Whether an acknowledgement may have to be passed on to a shared group.
+    var usesGroups: Bool { cold?.share != nil || stored?.transferred.isEmpty == false }
 
     /// The number of publishes from earlier connections that the client has not resumed. They do
     /// not count against the MQTT 5.0 Receive Maximum, which starts afresh with each connection.

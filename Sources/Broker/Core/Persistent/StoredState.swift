@@ -2,15 +2,15 @@ import Base
 import Inbox
 
 /// The state of a persistent session's queue as seen by the connection that owns the session.
+///
+/// Every connection to a persistent session has one, so it holds only positions and credit. The
+/// rest is in a `StoredActivity`, which a change allocates and `compact` frees.
 final class StoredState {
     let incarnation: UInt64
     /// The highest sequence that the leader has pushed to this connection.
     var cursor: UInt64 = 0
     /// Highest sequence that was written to the client.
     var sentThrough: UInt64 = 0
-    /// The worker that sent the latest owner resync request, and so leads the range. Nil if the
-    /// leader has not changed.
-    var leader: WorkerAddress?
     /// Totals since the credit was last restarted. Messages in flight to the client at that time
     /// were not pushed by the new leader, so the finished totals start below zero by that amount.
     private(set) var messagesPushed = 0
@@ -19,85 +19,70 @@ final class StoredState {
     var bytesFinished = 0
     var messagesGranted = 0
     var bytesGranted = 0
-    /// The sizes of the entries that the client has not acknowledged, keyed by sequence. Bounded by
-    /// the credit.
-    var openSizes = OpenEntrySizes()
-    /// The sequences whose PUBREC has arrived and whose PUBREL has not been sent, in PUBREC order.
-    /// `committed` holds those that the inbox has committed. Bounded by the Receive Maximum.
-    var unreleased: [UInt64] = []
-    var committed: Set<UInt64> = []
-    /// The packet IDs of QoS 2 publishes that earlier connections left without PUBREL, and that the
-    /// client has not used on this connection. At most `InboxLimits.inboundPacketIDsMax`.
-    var resumedIDs: Set<UInt16> = []
-    /// The acknowledgements that have not been proposed yet. `finished` is the amount that they
-    /// remove from the queue.
-    var acknowledgements: [AcknowledgeCommand.Entry] = []
-    var finished = FinishedEntries()
-    /// The estimated queue depth, which keeps retained-message replays from filling the queue.
-    var depthEstimate: QueueDepthEstimate
     /// The first sequence that was added to the queue after this connection attached.
     let firstLive: UInt64
-    var replayed = ReplayedCopies()
-    /// Entries that were pushed but not sent yet. Bounded by the credit, plus unstored QoS 0
-    /// messages up to `WorkerLimits.pushWaitingMessages` and `pushWaitingBytes`.
-    private(set) var waiting: ArraySlice<PushMessage.Entry> = []
-    /// The number of unstored QoS 0 messages in `waiting`. `unstoredBytes` is the size of their
-    /// records.
-    private var unstoredCount = 0
-    private var unstoredBytes = 0
-    var outcomes = AwaitedOutcomes()
-    /// Entries that were transferred from group inboxes to the session's own inbox, oldest first.
-    /// Each is acknowledged to its group when the client next completes a message. Bounded by the
-    /// member's credit.
-    var transferred: [(membership: GroupMembership, sequence: UInt64)] = []
-    /// Leases on group entries that could not be transferred because the session's inbox was full.
-    /// The first is retried until it succeeds, and the others follow it. Bounded by the member's
-    /// credit.
-    var refused: [GroupLease] = []
-    /// The number of retries to skip before the next attempt.
-    var refusedPause = 0
+    private var activity: UnsafeMutablePointer<StoredActivity>?
+    /// The worker that sent the latest owner resync request, and so leads the range. Nil if the
+    /// leader has not changed.
+    var leader: WorkerAddress?
     /// The session's place in the worker's lists of those with acknowledgements to send.
     var marks: AcknowledgingSessions.Marks = []
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 
     /// The allocated size of one instance, excluding the memory that its fields refer to.
-    static let byteCount = 336
+    static let byteCount = 128
 
     init(_ result: AttachResult, limits: QueueLimits) {
         incarnation = result.incarnation
-        depthEstimate = QueueDepthEstimate(
-            messages: Int(result.queuedMessages), bytes: Int(result.queuedBytes))
         firstLive = result.nextSequence
         self.limits = limits
+        if result.queuedMessages > 0 {
+            depthEstimate = QueueDepthEstimate(
+                messages: Int(result.queuedMessages), bytes: Int(result.queuedBytes))
+        }
+        if !result.inboundPacketIDs.isEmpty { resumedIDs = Set(result.inboundPacketIDs) }
+    }
+
+    deinit { activity?.deinitialize(count: 1).deallocate() }
+
+    @inline(__always)
+    private var active: UnsafeMutablePointer<StoredActivity> { activity ?? activate() }
+
+    @inline(never)
+    private func activate() -> UnsafeMutablePointer<StoredActivity> {
+        let created = UnsafeMutablePointer<StoredActivity>.allocate(capacity: 1)
+        created.initialize(to: StoredActivity())
+        activity = created
+        return created
+    }
+
+    /// Frees the activity if nothing is queued or in flight.
+    func compact() {
+        guard activity?.pointee.isUnused == true else { return }
+        activity?.deinitialize(count: 1).deallocate()
+        activity = nil
     }
 
     /// Whether the client has completed everything that was pushed.
-    var isIdle: Bool { waiting.isEmpty && openSizes.isEmpty }
+    var isIdle: Bool { !hasWaiting && openSizes.isEmpty }
+    var hasWaiting: Bool { activity?.pointee.waiting.isEmpty == false }
+    var isWaitingFull: Bool { activity?.pointee.isWaitingFull == true }
 
-    /// Whether so many unstored QoS 0 messages are waiting that further ones are dropped.
-    var isWaitingFull: Bool {
-        unstoredCount >= WorkerLimits.pushWaitingMessages
-            || unstoredBytes >= WorkerLimits.pushWaitingBytes
+    func wait(_ entry: PushMessage.Entry) { active.pointee.wait(entry) }
+    func removeFirstWaiting() { active.pointee.removeFirstWaiting() }
+
+    /// Records the PUBACKs of consecutive entries. `transferred` must be empty, and the caller must
+    /// pass a further one to `Worker.acknowledgeStored`, which has them all proposed.
+    func finish(_ sequences: Range<UInt64>) {
+        messagesFinished += sequences.count
+        bytesFinished += active.pointee.finish(sequences)
     }
 
-    func wait(_ entry: PushMessage.Entry) {
-        waiting.append(entry)
-        countUnstored(entry, 1)
-    }
-
-    func removeFirstWaiting() {
-        countUnstored(waiting[waiting.startIndex], -1)
-        // Free the record now, because a slice keeps its removed elements alive.
-        waiting[waiting.startIndex].record = []
-        waiting.removeFirst()
-        if waiting.isEmpty { waiting = [] }
-    }
-
-    private func countUnstored(_ entry: PushMessage.Entry, _ sign: Int) {
-        guard entry.sequence == 0 else { return }
-        unstoredCount += sign
-        unstoredBytes += sign * entry.record.count
+    /// Whether a live message was also replayed into the queue, and that copy has not been sent
+    /// yet.
+    func awaitsReplay(of topic: UnsafeRawBufferPointer, _ hash: TableHash) -> Bool {
+        !replayed.isEmpty && replayed.isAwaited(hash.hash(topic))
     }
 
     /// Resets the totals for a new leader, which counts from zero.
@@ -112,7 +97,7 @@ final class StoredState {
 
     /// Counts a pushed entry. Returns false if it is a duplicate that the previous leader had
     /// already pushed.
-    func take(_ entry: PushMessage.Entry) -> Bool {
+    func take(_ entry: PushedEntry) -> Bool {
         messagesPushed += 1
         bytesPushed += entry.record.count
         if entry.sequence == 0 { return true }
@@ -123,11 +108,88 @@ final class StoredState {
         }
         // The skipped entries were dropped in favour of newer ones, so the client will never
         // complete them.
-        if cursor != 0 {
+        if cursor != 0, entry.sequence - cursor > 1 {
             let missed = Int(clamping: entry.sequence - cursor - 1)
             depthEstimate.forget(missed)
         }
         cursor = entry.sequence
         return true
+    }
+}
+
+/// The fields of the activity. Reading one allocates nothing.
+extension StoredState {
+    var waiting: ArraySlice<PushMessage.Entry> { activity?.pointee.waiting ?? [] }
+
+    @inline(__always)
+    var openSizes: OpenEntrySizes {
+        get { activity?.pointee.openSizes ?? OpenEntrySizes() }
+        _modify { yield &active.pointee.openSizes }
+    }
+
+    @inline(__always)
+    var unreleased: [UInt64] {
+        get { activity?.pointee.unreleased ?? [] }
+        _modify { yield &active.pointee.unreleased }
+    }
+
+    @inline(__always)
+    var committed: Set<UInt64> {
+        get { activity?.pointee.committed ?? [] }
+        _modify { yield &active.pointee.committed }
+    }
+
+    @inline(__always)
+    var resumedIDs: Set<UInt16> {
+        get { activity?.pointee.resumedIDs ?? [] }
+        _modify { yield &active.pointee.resumedIDs }
+    }
+
+    @inline(__always)
+    var acknowledgements: [AcknowledgeCommand.Entry] {
+        get { activity?.pointee.acknowledgements ?? [] }
+        _modify { yield &active.pointee.acknowledgements }
+    }
+
+    @inline(__always)
+    var finished: FinishedEntries {
+        get { activity?.pointee.finished ?? FinishedEntries() }
+        _modify { yield &active.pointee.finished }
+    }
+
+    @inline(__always)
+    var depthEstimate: QueueDepthEstimate {
+        get { activity?.pointee.depthEstimate ?? QueueDepthEstimate(messages: 0, bytes: 0) }
+        _modify { yield &active.pointee.depthEstimate }
+    }
+
+    @inline(__always)
+    var replayed: ReplayedCopies {
+        get { activity?.pointee.replayed ?? ReplayedCopies() }
+        _modify { yield &active.pointee.replayed }
+    }
+
+    @inline(__always)
+    var outcomes: AwaitedOutcomes {
+        get { activity?.pointee.outcomes ?? AwaitedOutcomes() }
+        _modify { yield &active.pointee.outcomes }
+    }
+
+    @inline(__always)
+    var transferred: [(membership: GroupMembership, sequence: UInt64)] {
+        get { activity?.pointee.transferred ?? [] }
+        _modify { yield &active.pointee.transferred }
+    }
+
+    @inline(__always)
+    var refused: [GroupLease] {
+        get { activity?.pointee.refused ?? [] }
+        _modify { yield &active.pointee.refused }
+    }
+
+    @inline(__always)
+    var refusedPause: Int {
+        get { activity?.pointee.refusedPause ?? 0 }
+        _modify { yield &active.pointee.refusedPause }
     }
 }

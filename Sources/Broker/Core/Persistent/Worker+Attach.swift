@@ -64,7 +64,6 @@ extension Worker {
         for packetID in result.inboundPacketIDs {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
-        cold.queueState?.resumedIDs = Set(result.inboundPacketIDs)
         if result.isSessionPresent { checkResumedDeliveries(session) }
         finishConnect(session, sessionPresent: result.isSessionPresent)
         guard result.isStored, session.pointee.phase == .live else { return }

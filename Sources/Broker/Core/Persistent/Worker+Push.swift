@@ -42,7 +42,7 @@ extension Worker {
 
     /// Handles a push of entries from a persistent session's queue, in sequence order.
     func receivePush(_ bytes: RawSpan, from sender: WorkerAddress) {
-        let message = bytes.withUnsafeBytes { PushMessage.decode($0) }
+        let message = bytes.withUnsafeBytes { PushedEntries($0) }
         guard let message else {
             metrics.damagedFrames &+= 1
             return
@@ -53,30 +53,27 @@ extension Worker {
     /// Handles a push of one entry that the queues of several sessions share. Sessions that can
     /// send it immediately share one copy of its record.
     func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
-        let messages = bytes.withUnsafeBytes { PushMessage.decodeShared($0) }
-        guard let messages, let record = messages.first?.entries.first?.record else {
+        guard let (record, messages) = bytes.withUnsafeBytes({ PushedEntries.shared($0) }) else {
             metrics.damagedFrames &+= 1
             return
         }
         // Smaller records are copied into the output instead of being shared.
         let block: SharedBlock? =
-            record.count < WorkerLimits.sharedPayloadMin
-            ? nil : record.withUnsafeBytes { SharedBlock.copy(of: $0) }
+            record.count < WorkerLimits.sharedPayloadMin ? nil : SharedBlock.copy(of: record)
         defer { block?.release() }
         for message in messages { receive(message, block, from: sender) }
     }
 
     /// Handles the pushed entries of one session. `block` is the record of all entries, if it is
     /// shared.
-    private func receive(_ message: PushMessage, _ block: SharedBlock?, from sender: WorkerAddress)
-    {
+    private func receive(
+        _ message: PushedEntries, _ block: SharedBlock?, from sender: WorkerAddress
+    ) {
         if ConnectorTicket.matches(message.connectionToken) {
-            for entry in message.entries {
-                entry.record.withUnsafeBytes {
-                    admin.pushes.add(entry.sequence, $0, for: message.connectionToken)
-                }
+            return message.forEach { entry in
+                admin.pushes.add(entry.sequence, entry.record, for: message.connectionToken)
+                return true
             }
-            return
         }
         withSession(SessionRef(token: message.connectionToken)) { session in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
@@ -86,46 +83,45 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
-            for entry in message.entries {
+            message.forEach { entry in
                 if entry.sequence == 0, let leader = stored.leader, leader != sender {
                     // Drop QoS 0 from the previous leader, because the new leader's messages may
                     // have overtaken it.
                     metrics.deliveriesLost &+= 1
-                    continue
+                    return true
                 }
-                guard stored.take(entry) else { continue }
-                if stored.waiting.isEmpty, session.pointee.mayPush(entry) {
+                guard stored.take(entry) else { return true }
+                if !stored.hasWaiting, session.pointee.mayPush(entry.sequence, entry.flags) {
                     push(entry, block, stored, session)
-                    guard session.pointee.phase == .live else { return }
+                    return session.pointee.phase == .live
                 } else if entry.sequence == 0, stored.isWaitingFull {
                     dropUnsent(entry, session)
                 } else {
-                    stored.wait(entry)
+                    stored.wait(entry.copy)
                 }
+                return true
             }
         }
     }
 
     /// Drops a QoS 0 message for a client whose backlog is already too large.
-    private func dropUnsent(_ entry: PushMessage.Entry, _ session: SessionHandle) {
-        entry.record.withUnsafeBytes { record in
-            reportSlowConsumer(session)
-            drop(.slowConsumer, Message(record: record, tenant: session.pointee.tenant), session)
-        }
+    private func dropUnsent(_ entry: PushedEntry, _ session: SessionHandle) {
+        reportSlowConsumer(session)
+        drop(.slowConsumer, Message(record: entry.record, tenant: session.pointee.tenant), session)
         finishStored(0, size: entry.record.count, session)
     }
 
     func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
-            session.pointee.mayPush(entry)
+            session.pointee.mayPush(entry.sequence, entry.flags)
         {
             stored.removeFirstWaiting()
-            push(entry, nil, stored, session)
+            entry.withView { push($0, nil, stored, session) }
         }
     }
 
     private func push(
-        _ entry: PushMessage.Entry, _ block: SharedBlock?, _ stored: StoredState,
+        _ entry: PushedEntry, _ block: SharedBlock?, _ stored: StoredState,
         _ session: SessionHandle
     ) {
         let sequence = entry.sequence
@@ -137,56 +133,47 @@ extension Worker {
             return
         }
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
-        entry.record.withUnsafeBytes { record in
-            entry.subscriptionIDs.withUnsafeBufferPointer { all in
-                var identifiers = all
-                let mark = OrderedGroupMark.remove(from: &identifiers)
-                var message = Message(record: record, tenant: session.pointee.tenant, block: block)
-                // Replayed messages, which have no version, were already counted when they were
-                // proposed.
-                if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
-                    stored.depthEstimate.add(record.count)
-                }
-                let options = Delivery(
-                    qos: qos, retain: entry.flags.retain,
-                    subscriptionIDs: SubscriptionIDs(identifiers),
-                    dup: qos != .atMostOnce && entry.flags.isRedelivery,
-                    packetID: OutboundWindow.packetID(of: sequence))
-                defer { options.subscriptionIDs.free() }
-                if qos != .atMostOnce {
-                    session.pointee.windows.openOutbound(
-                        sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
-                }
-                let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
-                var isReturned = false
-                if let mark, !isOvertaken {
-                    isReturned = returnIfDenied(&message, entry, mark: mark, session)
-                }
-                let isSent =
-                    !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
-                    && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
-                        && !isAwaited(message, stored))
-                    && !isTooSlow(message, qos, session)
-                    && write(&message, options, to: session)
-                if isSent, message.retainVersion != 0, !stored.replayed.isEmpty {
-                    stored.replayed.recordLive(
-                        hash.hash(message.topicName), version: message.retainVersion)
-                }
-                stored.sentThrough = max(stored.sentThrough, sequence)
-                if qos == .atMostOnce || !isSent {
-                    session.pointee.windows.finishOutbound(sequence)
-                    finishStored(sequence, size: record.count, session)
-                } else {
-                    stored.openSizes.insert(sequence, size: record.count)
-                }
-            }
+        let record = entry.record
+        var identifiers = entry.subscriptionIDs
+        let mark = OrderedGroupMark.remove(from: &identifiers)
+        var message = Message(record: record, tenant: session.pointee.tenant, block: block)
+        // Replayed messages, which have no version, were already counted when they were
+        // proposed.
+        if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
+            stored.depthEstimate.add(record.count)
         }
-    }
-
-    /// Whether a live message was also replayed into the queue, and that copy has not been sent
-    /// yet.
-    private func isAwaited(_ message: borrowing Message, _ stored: StoredState) -> Bool {
-        !stored.replayed.isEmpty && stored.replayed.isAwaited(hash.hash(message.topicName))
+        let options = Delivery(
+            qos: qos, retain: entry.flags.retain,
+            subscriptionIDs: SubscriptionIDs(identifiers),
+            dup: qos != .atMostOnce && entry.flags.isRedelivery,
+            packetID: OutboundWindow.packetID(of: sequence))
+        defer { options.subscriptionIDs.free() }
+        if qos != .atMostOnce {
+            session.pointee.windows.openOutbound(
+                sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
+        }
+        let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
+        var isReturned = false
+        if let mark, !isOvertaken {
+            isReturned = returnIfDenied(&message, entry, mark: mark, session)
+        }
+        let isSent =
+            !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
+            && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
+                && !stored.awaitsReplay(of: message.topicName, hash))
+            && !isTooSlow(message, qos, session)
+            && write(&message, options, to: session)
+        if isSent, message.retainVersion != 0, !stored.replayed.isEmpty {
+            stored.replayed.recordLive(
+                hash.hash(message.topicName), version: message.retainVersion)
+        }
+        stored.sentThrough = max(stored.sentThrough, sequence)
+        if qos == .atMostOnce || !isSent {
+            session.pointee.windows.finishOutbound(sequence)
+            finishStored(sequence, size: record.count, session)
+        } else {
+            stored.openSizes.insert(sequence, size: record.count)
+        }
     }
 
     /// Whether a retained message that was replayed into the queue has been superseded by a newer

@@ -8,6 +8,8 @@ import MQTT
 /// Owned by the session's `ShareState`. An in-flight operation (a take, a transfer or an
 /// acknowledgement) may keep it alive a little longer.
 final class GroupMembership {
+    /// The index in `ShareState.memberships`.
+    fileprivate var position = 0
     let session: SessionRef
     /// The group's inbox.
     let group: SessionName
@@ -320,14 +322,18 @@ final class ShareState {
     }
 
     func add(_ membership: GroupMembership) {
+        membership.position = memberships.count
         memberships.append(membership)
         byFilter[membership.filter] = membership
         byGroup[membership.group.clientID] = membership
         if let slot = membership.slot { bySlot[slot] = membership }
     }
 
+    /// The session must have the membership.
     func remove(_ membership: GroupMembership) {
-        memberships.removeAll { $0 === membership }
+        memberships.last?.position = membership.position
+        memberships.swapAt(membership.position, memberships.count - 1)
+        memberships.removeLast()
         byFilter[membership.filter] = nil
         byGroup[membership.group.clientID] = nil
         if let slot = membership.slot { bySlot[slot] = nil }

@@ -83,7 +83,7 @@ extension Worker {
     /// Returns an entry of a persistent member's own queue to the ordered group that it came from,
     /// if the member may not read it. Returns whether it did.
     func returnIfDenied(
-        _ message: inout Message, _ entry: PushMessage.Entry, mark: UInt32, _ session: SessionHandle
+        _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
     ) -> Bool {
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
@@ -94,7 +94,7 @@ extension Worker {
         else { return false }
         if entry.sequence == 0 {
             grantGroupCredit(membership, session)
-            entry.record.withUnsafeBytes { returnUnlogged($0, membership.group.clientID) }
+            returnUnlogged(entry.record, membership.group.clientID)
         } else {
             returnToGroup(GroupReturn(group: membership.group, record: message.record()))
         }

@@ -34,7 +34,7 @@ extension Worker {
         while let entry = packet.next(bytes, &position) {
             let code = authorize(entry, packet, bytes, settings, session)
             if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return }
-            if contradictsConnack(code, session) {
+            if session.pointee.contradictsConnack(code) {
                 refuseContradiction(code, bytes.array(entry.filter), session)
                 return
             }
@@ -129,15 +129,6 @@ extension Worker {
             && session.pointee.stored?.resumedIDs.contains(packetID) != true
     }
 
-    /// Whether the client is using a feature that CONNACK declared unsupported.
-    private func contradictsConnack(_ code: ReasonCode, _ session: SessionHandle) -> Bool {
-        let flags = session.pointee.flags
-        return code == .wildcardSubscriptionsNotSupported && flags.contains(.announcedNoWildcards)
-            || code == .sharedSubscriptionsNotSupported && flags.contains(.announcedNoShares)
-            || code == .subscriptionIdentifiersNotSupported
-                && flags.contains(.announcedNoSubscriptionIDs)
-    }
-
     private func refuseContradiction(
         _ code: ReasonCode, _ filter: [UInt8], _ session: SessionHandle
     ) {
@@ -168,5 +159,15 @@ extension Worker {
                 }
             }
         }
+    }
+}
+
+extension Session {
+    /// Whether the client is using a feature that CONNACK declared unsupported.
+    fileprivate func contradictsConnack(_ code: ReasonCode) -> Bool {
+        code == .wildcardSubscriptionsNotSupported && flags.contains(.announcedNoWildcards)
+            || code == .sharedSubscriptionsNotSupported && flags.contains(.announcedNoShares)
+            || code == .subscriptionIdentifiersNotSupported
+                && flags.contains(.announcedNoSubscriptionIDs)
     }
 }

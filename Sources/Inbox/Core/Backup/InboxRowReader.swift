@@ -77,7 +77,8 @@ package struct InboxRowReader {
         guard kind == .meta || name == record?.name else { return .obsolete }
         switch kind {
         case .meta: return readMeta(name, bucket, &value)
-        case .counters: return readCounters(&value)
+        // A suffix marks the summary of a `PagedBlock`.
+        case .counters: return key.remaining > 0 ? .other : readCounters(&value)
         case .subscription:
             let filter = [UInt8](key.slice(key.remaining))
             return .subscription(

@@ -45,14 +45,14 @@ package enum QueuePolicy: UInt8, Sendable, CaseIterable {
 /// The limits of one session's queue, taken from the tenant's settings.
 package struct QueueLimits: Equatable, Sendable {
     package var messagesMax: UInt32
+    /// `bytesMax` in bytes, or in blocks of 4 KiB if `countsBlocks`.
+    private(set) var storedBytesMax: UInt32
     /// Values above 4 GiB are rounded down to a multiple of 4 KiB.
     package var bytesMax: UInt64 { UInt64(storedBytesMax) << (countsBlocks ? Self.blockShift : 0) }
     package var policy: QueuePolicy
     /// Whether a full queue drops its oldest QoS 0 message instead of the new one. QoS 0 messages
     /// are counted separately, against their own limit of `messagesMax`.
     package var dropsOldestQoS0: Bool
-    /// `bytesMax` in bytes, or in blocks of 4 KiB if `countsBlocks`.
-    private(set) var storedBytesMax: UInt32
     private var countsBlocks: Bool
 
     package init(
@@ -75,6 +75,7 @@ package struct QueueLimits: Equatable, Sendable {
     }
 
     /// An unknown policy is read as `dropOldest`; `storedPolicy` then differs from the argument.
+    @inline(__always)
     init(messagesMax: UInt32, storedBytesMax: UInt32, storedPolicy: UInt8) {
         self.messagesMax = messagesMax
         self.storedBytesMax = storedBytesMax

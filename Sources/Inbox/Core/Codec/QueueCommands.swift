@@ -182,6 +182,8 @@ package struct InsertEncoder: ~Copyable {
     private var writer = ByteWriter(capacity: 512)
     private var messageCountAt = 0
     private var receiverCountAt = 0
+    /// The fields before the record of the last message that was begun.
+    private var head = 0..<0
     private var messages: UInt16 = 0
     private var receiversOfMessage: UInt32 = 0
     /// Receivers written so far.
@@ -232,12 +234,14 @@ package struct InsertEncoder: ~Copyable {
     ) {
         closeMessage()
         messages += 1
+        let headStart = writer.count
         writer.append(
             (expirySeconds == nil ? 0 : 1) | (source == nil ? 0 : 2) | (terms == nil ? 0 : 4))
         writer.append(bigEndian: expirySeconds ?? 0)
         source?.encode(into: &writer)
         terms?.encode(into: &writer)
         let start = writer.count
+        head = headStart..<start
         writer.append(bigEndian: UInt32(0))
         write(&writer)
         writer.patch(bigEndian: UInt32(writer.count - start - 4), at: start)
@@ -254,11 +258,35 @@ package struct InsertEncoder: ~Copyable {
         writer.append(options.rawValue)
         // Matching subscription IDs beyond the first 255 are dropped. Such a packet does not
         // justify a wider count field in every receiver.
-        let ids = subscriptionIDs.prefix(255)
-        writer.append(UInt8(truncatingIfNeeded: ids.count))
-        for id in ids { writer.append(bigEndian: id) }
+        let count = min(subscriptionIDs.count, 255)
+        writer.append(UInt8(truncatingIfNeeded: count))
+        for position in 0..<count { writer.append(bigEndian: subscriptionIDs[position]) }
         receiversOfMessage += 1
         receiverCount += 1
+    }
+
+    /// Adds `count` messages that have the terms and receivers of the last one. `write` appends the
+    /// next record.
+    package mutating func repeatMessage(count: Int, _ write: (inout ByteWriter) -> Void) {
+        writer.patch(bigEndian: receiversOfMessage, at: receiverCountAt)
+        let tail = receiverCountAt..<writer.count
+        for _ in 0..<count {
+            appendAgain(head.lowerBound..<head.upperBound + 4)
+            let start = writer.count
+            write(&writer)
+            writer.patch(bigEndian: UInt32(writer.count - start), at: start - 4)
+            appendAgain(tail)
+        }
+        receiverCountAt = writer.count - tail.count
+        messages += UInt16(count)
+        receiverCount += count * Int(receiversOfMessage)
+    }
+
+    @inline(__always)
+    private mutating func appendAgain(_ range: Range<Int>) {
+        // The bytes must not move while they are copied.
+        writer.reserve(range.count)
+        writer.append(UnsafeRawBufferPointer(rebasing: writer.bytes[range]))
     }
 
     private mutating func closeMessage() {
@@ -280,6 +308,8 @@ struct InsertMessageHead {
     var expirySeconds: UInt32?
     var source: OutboxSource?
     var terms: InsertTerms?
+    /// The offset of the record's length in the command.
+    var recordOffset: Int
     var record: UnsafeRawBufferPointer
     var receiverCount: Int
 
@@ -289,6 +319,7 @@ struct InsertMessageHead {
         expirySeconds = flags & 1 != 0 ? seconds : nil
         source = flags & 2 != 0 ? OutboxSource(&fields) : nil
         terms = flags & 4 != 0 ? InsertTerms(&fields) : nil
+        recordOffset = fields.offset
         record = fields.slice32()
         receiverCount = Int(fields.u32())
     }

@@ -28,7 +28,7 @@ extension InboxMachine {
         // its credit.
         if isGroup { for entry in item.entries { endLease(index, entry.sequence) } }
         guard let queue = session.pointee.queue else { return .ok }
-        for entry in item.entries {
+        for entry in item.entries[removeOldest(item.entries, index, queue, output)...] {
             guard let at = queue.index(of: entry.sequence) else { continue }
             switch entry.kind {
             case .acknowledged: removeEntry(index, at, output)
@@ -42,7 +42,31 @@ extension InboxMachine {
             }
         }
         resumeDelivery(index, output)
+        if !isGroup { trim(index) }
         return .ok
+    }
+
+    /// Does the work of `removeEntry` for the leading acknowledgements that finish the queue's
+    /// oldest entries in order, as nearly all do. Returns their number.
+    private func removeOldest(
+        _ acknowledged: [AcknowledgeCommand.Entry], _ index: Int32, _ queue: SessionQueue,
+        _ output: MachineOutput
+    ) -> Int {
+        guard acknowledged.count > 1 else { return 0 }
+        beginKey(index, .entry, 0)
+        var count = 0
+        queue.removeOldest { sequence in
+            // The newest entry is left to `removeEntry`, which also stores the counters.
+            guard count < acknowledged.count, acknowledged[count].sequence == sequence,
+                acknowledged[count].kind == .acknowledged,
+                sequence + 1 != sessions[index].pointee.nextSequence
+            else { return false }
+            key.patch(bigEndian: sequence, at: key.count - 8)
+            delete(output)
+            count += 1
+            return true
+        }
+        return count
     }
 
     /// Removes an entry from the queue and from the store.

@@ -57,6 +57,16 @@ extension InboxMachine {
             isClosed: !isWithinLimit && !isConnected)
     }
 
+    /// How much a queue can take until it is half full. Up to there, it neither refuses, delays nor
+    /// reports a message. The amounts are negative beyond it.
+    func ampleRoom(
+        _ index: Int32, _ queue: SessionQueue, _ terms: InsertTerms
+    ) -> (messages: Int, bytes: Int) {
+        let capacity = capacity(index, backlogBytesMax: terms.backlogBytesMax, terms.tenantLevel)
+        let bytes = min(capacity.bytes, capacity.budgetBytes) / 2
+        return (Int(capacity.messages / 2) - Int(queue.messages), Int(bytes) - Int(queue.bytes))
+    }
+
     /// Updates a queue's limits to those carried by a message.
     func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
         let limits = sessions[index].pointee.kind == .group ? limits.forGroup : limits

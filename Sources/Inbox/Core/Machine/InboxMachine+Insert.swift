@@ -26,25 +26,39 @@ extension InboxMachine {
             return output.result.append(status: .malformed)
         }
         output.result.append(status: .ok)
-        output.result.append(bigEndian: UInt32(foundSessions.count))
+        output.result.append(bigEndian: UInt32(found.sessions.count))
         var dropped: [InsertResult.Dropped] = []
         var fields = fields
         _ = fields.slice16()
         var receiver = 0
-        for ordinal in 0..<Int(fields.u16()) {
+        var ordinal = 0
+        let messageCount = Int(fields.u16())
+        while ordinal < messageCount {
+            let start = fields.offset
             var insertion = begin(&fields, ordinal, position)
             for _ in 0..<insertion.head.receiverCount {
                 let one = InsertReceiver(&fields)
                 var oldest = 0
                 let outcome = store(
-                    foundSessions[receiver], one, &insertion, droppedOldest: &oldest, position,
+                    found.sessions[receiver], one, &insertion, droppedOldest: &oldest, position,
                     output)
                 output.result.append(outcome.rawValue)
                 if oldest > 0 {
                     dropped.append(.init(receiver: UInt32(receiver), count: UInt32(oldest)))
                 }
+                let repeats = Int(found.messages[ordinal].repeats)
+                if repeats > 0, outcome == .stored,
+                    let run = InsertRun(after: insertion.head, start: start, fields)
+                {
+                    let stored = storeRun(
+                        run, count: repeats, &fields, found.sessions[receiver], one, insertion,
+                        output)
+                    receiver += stored
+                    ordinal += stored
+                }
                 receiver += 1
             }
+            ordinal += 1
             pushShared(insertion.head.record, output)
         }
         output.result.append(bigEndian: UInt32(dropped.count))
@@ -58,13 +72,15 @@ extension InboxMachine {
     /// malformed.
     func findReceivers(_ fields: FieldReader) -> Bool {
         var fields = fields
-        foundSessions.removeAll(keepingCapacity: true)
-        foundBuckets.removeAll(keepingCapacity: true)
+        found.sessions.removeAll(keepingCapacity: true)
+        found.messages.removeAll(keepingCapacity: true)
         let tenant = tenants.find(fields.slice16())
         var messages = fields.u16()
         while fields.isValid, messages > 0 {
-            var left = InsertMessageHead(&fields).receiverCount
-            if foundSessions.count + left > InboxLimits.receiversPerCommandMax { return false }
+            let start = fields.offset
+            let head = InsertMessageHead(&fields)
+            var left = head.receiverCount
+            if found.sessions.count + left > InboxLimits.receiversPerCommandMax { return false }
             var bucket = UInt16.max
             while fields.isValid, left > 0 {
                 let receiver = InsertReceiver(&fields)
@@ -83,13 +99,18 @@ extension InboxMachine {
                         index = -1
                     }
                 }
-                foundSessions.append(index)
+                found.sessions.append(index)
                 left -= 1
             }
-            foundBuckets.append(bucket)
             messages -= 1
+            var repeats: UInt16 = 0
+            if let run = InsertRun(after: head, start: start, fields) {
+                while repeats < messages, run.skipNext(&fields) { repeats += 1 }
+            }
+            found.endMessage(bucket: bucket, repeats: repeats)
+            messages -= repeats
         }
-        return fields.isComplete
+        return fields.isComplete && found.sessions.count <= InboxLimits.receiversPerCommandMax
     }
 
     private func begin(
@@ -103,7 +124,7 @@ extension InboxMachine {
         let expiresAt =
             head.expirySeconds.map { time.advanced(bySeconds: UInt64($0)).milliseconds } ?? 0
         return Insertion(
-            head: head, bucket: foundBuckets[ordinal],
+            head: head, bucket: found.messages[ordinal].bucket,
             bodyID: BodyID(
                 stamp: BodyID.stamp(time, position), ordinal: UInt16(ordinal)),
             isShared: head.receiverCount > 1, expiresAt: expiresAt, isLeader: position.isLeader)
@@ -148,6 +169,47 @@ extension InboxMachine {
         return droppedOldest > 0 ? .storedDroppingOldest : .stored
     }
 
+    /// Stores up to `count` messages that repeat one that was just stored, with the same effects as
+    /// `store`. Stops where a limit or paging could matter, and returns the number stored.
+    @inline(never)
+    private func storeRun(
+        _ run: InsertRun, count: Int, _ fields: inout FieldReader, _ index: Int32,
+        _ receiver: InsertReceiver, _ insertion: Insertion, _ output: MachineOutput
+    ) -> Int {
+        let session = sessions[index]
+        guard let terms = insertion.head.terms, !terms.hasStaleRoutes, insertion.head.source == nil,
+            session.pointee.kind == .stored, !session.pointee.isSinkQueue,
+            let queue = session.pointee.queue, queue.paged == nil,
+            var entry = queue.entries.last
+        else { return 0 }
+        var room = ampleRoom(index, queue, terms)
+        room.messages = min(room.messages, count, residentMax(index) - queue.residentCount)
+        guard room.messages > 0, room.bytes > 0 else { return 0 }
+        entry.sequence += 1
+        beginEntry(index, entry, receiver.subscriptionIDs)
+        let (records, sequenceAt, recordAt) = (fields, key.count - 8, value.count)
+        var stored = 0
+        queue.appendRun(like: entry) { sequence in
+            guard stored < room.messages else { return nil }
+            var ahead = fields
+            let record = run.nextRecord(&ahead)
+            guard record.count <= room.bytes else { return nil }
+            fields = ahead
+            room.bytes -= record.count
+            stored += 1
+            key.patch(bigEndian: sequence, at: sequenceAt)
+            value.truncate(to: recordAt)
+            value.append(record)
+            insert(output)
+            return record.count
+        }
+        session.pointee.nextSequence += UInt64(stored)
+        for _ in 0..<stored { output.result.append(InsertOutcome.stored.rawValue) }
+        let sequences = entry.sequence..<session.pointee.nextSequence
+        if insertion.isLeader { pushRun(sequences, run, records, receiver, to: index, output) }
+        return stored
+    }
+
     private func enqueue(
         _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver,
         _ insertion: inout Insertion, _ output: MachineOutput
@@ -166,7 +228,9 @@ extension InboxMachine {
             flags: receiver.options.stored
                 | (receiver.subscriptionIDs.isEmpty ? 0 : SessionQueue.Entry.hasIDs))
         session.pointee.nextSequence += 1
-        putEntry(index, entry, receiver.subscriptionIDs, record, output)
+        beginEntry(index, entry, receiver.subscriptionIDs)
+        if !isShared { value.append(record) }
+        insert(output)
         append(entry, to: queue, of: index, placement, output)
         guard insertion.isLeader else { return }
         if placement == .resident {
@@ -206,13 +270,13 @@ extension InboxMachine {
         insert(output)
     }
 
+    /// Fills the scratch key and value with the row of an entry, except for the record.
     /// ```
     ///  version u8 | flags u8 | expires at u64 | ids u8 | subscription id u32 ... | kind u8 | rest
     ///  kind 0: the record                   kind 1: bucket u16, stamp u64, ordinal u16, bytes u32
     /// ```
-    private func putEntry(
-        _ index: Int32, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer,
-        _ record: UnsafeRawBufferPointer, _ output: MachineOutput
+    private func beginEntry(
+        _ index: Int32, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer
     ) {
         beginKey(index, .entry, entry.sequence)
         beginValue()
@@ -222,7 +286,6 @@ extension InboxMachine {
         value.append(ids)
         if entry.body < 0 {
             value.append(0)
-            value.append(record)
         } else {
             let body = bodies[entry.body].pointee
             value.append(1)
@@ -231,7 +294,6 @@ extension InboxMachine {
             value.append(bigEndian: body.id.ordinal)
             value.append(bigEndian: body.byteCount)
         }
-        insert(output)
     }
 
     private func isRepeat(_ index: Int32, _ source: OutboxSource) -> Bool {
@@ -320,5 +382,24 @@ extension InboxMachine {
     func beginSourceKey(_ index: Int32, _ identity: UInt64, _ origin: UInt64) {
         beginKey(index, .source, identity)
         key.append(bigEndian: origin)
+    }
+}
+
+/// What the first pass over an insert command has found.
+struct FoundReceivers {
+    /// The record of each receiver, or -1.
+    fileprivate(set) var sessions: [Int32] = []
+    /// For each message, the lowest bucket of its receivers, and the number of messages after it
+    /// that continue its `InsertRun`.
+    fileprivate var messages: [(bucket: UInt16, repeats: UInt16)] = []
+
+    /// Adds a message whose receivers have been added, and the messages that repeat it.
+    @inline(__always)
+    fileprivate mutating func endMessage(bucket: UInt16, repeats: UInt16) {
+        messages.append((bucket, repeats))
+        for left in (0..<repeats).reversed() {
+            sessions.append(sessions[sessions.count - 1])
+            messages.append((bucket, left))
+        }
     }
 }

@@ -3,37 +3,34 @@ import KV
 
 /// Rebuilds the in-memory state from stored rows when a replica starts or installs a snapshot.
 extension InboxMachine {
+    package var nextKeyToLoad: [UInt8] { loading.skipsUntil }
+
     package func load(key: RawSpan, value: RawSpan) {
+        guard KeyOrder.compare(loading.skipsUntil, key) <= 0 else { return }
         key.withUnsafeBytes { rawKey in
             value.withUnsafeBytes { rawValue in
-                var fields = FieldReader(rawKey)
-                let bucket = fields.u16()
-                let area = fields.u8()
+                var (fields, row) = (FieldReader(rawKey), FieldReader(rawValue))
+                let (bucket, area, format) = (fields.u16(), fields.u8(), row.u8())
                 if area == Self.markerArea { splitBuckets.append(bucket) }
-                if area == Self.fenceArea {
-                    var row = FieldReader(rawValue)
-                    _ = row.u8()
-                    return loadFence(&fields, &row)
+                if area == Self.fenceArea { return loadFence(&fields, &row) }
+                if area == InboxKeys.bodyArea {
+                    // The entries that refer to a shared body have all that the index needs.
+                    loading.skipsUntil = InboxKeys.bucketStart(bucket) + [area + 1]
                 }
                 guard area == InboxKeys.sessionArea else { return }
-                let tenant = fields.keyString()
-                let clientID = fields.keyString()
-                let kind = InboxKeys.RowKind(rawValue: fields.u8())
-                var row = FieldReader(rawValue)
-                invariant(
-                    fields.isValid && kind != nil && row.u8() == InboxLimits.formatVersion,
-                    "unrecognized inbox row: key \(rawKey.count), value \(rawValue.count) bytes")
-                guard let kind else { return }
-                let name = SessionName(tenant: tenant, clientID: clientID)
-                var index = find(name)
-                if index < 0 {
-                    // The meta row comes first in key order. Rows of a record without one are
-                    // ignored.
-                    guard kind == .meta else { return }
-                    index = create(name, .residue)
+                let name = loading.readName(&fields)
+                guard let kind = InboxKeys.RowKind(rawValue: fields.u8()), fields.isValid,
+                    format == InboxLimits.formatVersion
+                else {
+                    invariantFailed(
+                        "unrecognized inbox row: key \(rawKey.count), value \(rawValue.count) bytes"
+                    )
                 }
-                load(index, kind, &fields, &row)
-                schedule(index)
+                // The meta row comes first in key order. Rows of a record without one are ignored.
+                if let name, kind == .meta { loading.record = create(name, .residue) }
+                guard loading.record >= 0 else { return }
+                load(loading.record, kind, &fields, &row)
+                schedule(loading.record)
                 invariant(row.isValid, "inbox row of kind \(kind) is truncated or malformed")
             }
         }
@@ -45,12 +42,14 @@ extension InboxMachine {
     ) {
         switch kind {
         case .meta: loadMeta(index, &row)
+        case .counters where suffix.remaining > 0:
+            loading.add(PagedBlock(first: suffix.u64(), &row))
         case .counters: loadCounters(index, &row)
         case .subscription:
             let subscription = StoredSubscription(
                 filter: [UInt8](suffix.slice(suffix.remaining)), options: row.u8(),
                 subscriptionID: row.u32())
-            sessions[index].pointee.bytes.appendSubscription(subscription)
+            sessions[index].pointee.bytes.putSubscription(subscription)
             sessions[index].pointee.subscriptionCount += 1
             subscriptionTotal += 1
             countSubscription(index, subscription.filter, 1)
@@ -103,7 +102,6 @@ extension InboxMachine {
         epochMax = max(epochMax, session.pointee.ownerEpoch)
         setKind(index, kind)
         if flags & 64 != 0 { extras(index).hasConnectedMember = true }
-        loadedPaging = LoadedPaging()
         if flags & 1 != 0 {
             setAttached(
                 index,
@@ -131,8 +129,8 @@ extension InboxMachine {
         }
         guard row.remaining > 0 else { return }
         let (pagedFrom, recentFrom) = (row.u64(), row.u64())
-        if pagedFrom != 0 { loadedPaging.pagedFrom = pagedFrom }
-        if recentFrom != 0 { loadedPaging.recentFrom = recentFrom }
+        if pagedFrom != 0 { loading.pagedFrom = pagedFrom }
+        if recentFrom != 0 { loading.recentFrom = recentFrom }
         let (first, end, dueAt) = (row.u64(), row.u64(), row.u64())
         if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
     }
@@ -146,8 +144,18 @@ extension InboxMachine {
     }
 
     private func loadEntry(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
-        if sessions[index].pointee.extras?.discarded?.sequences.contains(sequence) == true {
-            return
+        var end = sequence
+        if let ended = sessions[index].pointee.extras?.discarded?.sequences, ended.contains(end) {
+            end = ended.upperBound
+        }
+        while let block = loading.takeBlock(at: end) {
+            queue(index).appendPaged(block)
+            end = block.end
+            sessions[index].pointee.recordLoaded(end - 1)
+        }
+        guard end == sequence else {
+            beginKey(index, .entry, end)
+            return loading.skipsUntil = key.array
         }
         var entry = SessionQueue.Entry(
             sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: row.u8())
@@ -166,19 +174,16 @@ extension InboxMachine {
             entry.body = bodies.retainLoaded(
                 id, bucket: effectiveBucket(bucket, of: index), byteCount: entry.byteCount)
         }
-        if sequence >= loadedPaging.recentFrom {
+        if sequence >= loading.recentFrom {
             queue(index).appendRecent(entry)
-        } else if sequence >= loadedPaging.pagedFrom {
+        } else if sequence >= loading.pagedFrom {
             queue(index).appendPaged(entry)
+            // The other replicas write no row for this block now.
+            queue(index).paged?.takeNewBlocks()
         } else {
             queue(index).insertSorted(entry)
         }
-        advanceNextSequence(index, sequence)
-    }
-
-    private func advanceNextSequence(_ index: Int32, _ sequence: UInt64) {
-        sessions[index].pointee.nextSequence = max(
-            sessions[index].pointee.nextSequence, sequence + 1)
+        sessions[index].pointee.recordLoaded(sequence)
     }
 
     /// Loads an in-flight row. These rows follow the entries in key order. For a group, the row
@@ -194,7 +199,7 @@ extension InboxMachine {
             queue.insertSorted(
                 .init(sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: flags))
         }
-        advanceNextSequence(index, sequence)
+        sessions[index].pointee.recordLoaded(sequence)
     }
 
     private func loadOutbox(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
@@ -206,8 +211,47 @@ extension InboxMachine {
     }
 }
 
-/// Where the paged and the recent entries begin in the queue whose rows are being loaded.
-struct LoadedPaging {
-    var pagedFrom = UInt64.max
-    var recentFrom = UInt64.max
+extension Session {
+    fileprivate mutating func recordLoaded(_ sequence: UInt64) {
+        nextSequence = max(nextSequence, sequence + 1)
+    }
+}
+
+/// What the earlier rows have told about the record whose rows are being loaded.
+struct LoadPosition {
+    /// The rows before this key are not needed.
+    fileprivate var skipsUntil: [UInt8] = []
+    /// The record's index, or -1 if it has no meta row.
+    fileprivate var record: Int32 = -1
+    /// Where the paged and the recent entries of its queue begin.
+    fileprivate var pagedFrom = UInt64.max
+    fileprivate var recentFrom = UInt64.max
+    /// The prefix of the record's keys.
+    private var prefix: [UInt8] = []
+    /// The summaries of paged entries that have not been reached yet, in ascending order.
+    private var blocks: ArraySlice<PagedBlock> = []
+
+    /// Reads the name in a key. Returns it, and starts afresh, if it is that of another record.
+    fileprivate mutating func readName(_ key: inout FieldReader) -> SessionName? {
+        let start = UnsafeRawBufferPointer(rebasing: key.bytes.prefix(prefix.count))
+        if !prefix.isEmpty, prefix.withUnsafeBytes({ equal($0, start) }) {
+            key.offset = prefix.count
+            return nil
+        }
+        let name = SessionName(tenant: key.keyString(), clientID: key.keyString())
+        self = LoadPosition()
+        prefix = Array(key.bytes[..<key.offset])
+        return name
+    }
+
+    /// Ignores a block of a queue that has ended.
+    fileprivate mutating func add(_ block: PagedBlock) {
+        if block.first >= pagedFrom { blocks.append(block) }
+    }
+
+    fileprivate mutating func takeBlock(at sequence: UInt64) -> PagedBlock? {
+        guard blocks.first?.first == sequence else { return nil }
+        defer { if blocks.isEmpty { blocks = [] } }
+        return blocks.removeFirst()
+    }
 }

@@ -56,7 +56,9 @@ extension InboxMachine {
         case .paged:
             let movesBoundary = queue.paged?.recent.isEmpty != true
             queue.appendPaged(entry)
-            if movesBoundary { putCounters(index, output) }
+            if movesBoundary || queue.paged?.newBlocks.isEmpty == false {
+                putCounters(index, output)
+            }
         case .recent:
             queue.appendRecent(entry)
             if queue.paged?.recent.count == 1 { putCounters(index, output) }
@@ -106,10 +108,9 @@ extension InboxMachine {
             queue.entries.count - queue.firstIndex(atOrAfter: sequence)
         }
         let prefetched = min(InboxLimits.prefetchedEntries, residentMax(index))
-        if let pusher = session.pointee.pusher {
-            let credit = pusher.messagesTotal - min(pusher.messagesPushed, pusher.messagesTotal)
-            let usable = Int(min(credit, InboxLimits.packetIDWindow))
-            return usable + prefetched - unsent(from: pusher.nextSequence)
+        if let pusher = pusher(of: index) {
+            let usable = Int(min(pusher.pointee.messageCredit, InboxLimits.packetIDWindow))
+            return usable + prefetched - unsent(from: pusher.pointee.nextSequence)
         }
         if let leases = session.pointee.leases, !leases.members.isEmpty {
             let credit = leases.members.count * InboxLimits.groupLeasesPerMember
@@ -160,6 +161,7 @@ extension InboxMachine {
                     SessionQueue.Entry(
                         sequence: sequence, expiresAt: isKept ? 0 : row.expiresAt, body: -1,
                         byteCount: row.byteCount, flags: row.flags))
+                deleteBlock(startingAt: sequence, of: index, output)
             }
             putCounters(index, output)
             dropExcess(index, queue, output)
@@ -167,6 +169,14 @@ extension InboxMachine {
         }
         paged.loading = .idle
         resumeDelivery(index, output)
+    }
+
+    /// Deletes the row of a `PagedBlock`, if one may start at this entry.
+    private func deleteBlock(startingAt sequence: UInt64, of index: Int32, _ output: MachineOutput)
+    {
+        guard PagedBlock.starts(at: sequence) else { return }
+        beginKey(index, .counters, sequence)
+        delete(output)
     }
 
     /// Pushes or leases what the queue has in memory, and loads more.
@@ -219,6 +229,7 @@ extension InboxMachine {
         for sequence in step {
             beginKey(index, .entry, sequence)
             delete(output)
+            deleteBlock(startingAt: sequence, of: index, output)
         }
         let rest = step.upperBound..<discarded.sequences.upperBound
         extras.discarded = rest.isEmpty ? nil : .init(sequences: rest, dueAt: time.milliseconds + 1)

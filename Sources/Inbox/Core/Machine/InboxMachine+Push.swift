@@ -1,69 +1,28 @@
 import Base
 import KV
 
-/// The online owner of a session, with its push position and credit. This state exists only on the
-/// leader and is not replicated.
-final class Pusher {
-    let address: WorkerAddress
-    let token: UInt64
-    let epoch: UInt64
-    /// Every entry before this sequence number has been pushed or removed.
-    var nextSequence: UInt64
-    /// The credit granted since the last restart of pushing, and how much of it has been used.
-    var messagesTotal: UInt64 = 0
-    var bytesTotal: UInt64 = 0
-    var messagesPushed: UInt64 = 0
-    var bytesPushed: UInt64 = 0
-    /// The token of the in-flight read, or 0 if there is none. No later entry is pushed until that
-    /// read completes.
-    var readToken: UInt64 = 0
-    /// The next page is waiting for the range's read limits to allow another read; see
-    /// `pumpWaiting`.
-    var isWaitingToRead = false
-
-    init(address: WorkerAddress, token: UInt64, epoch: UInt64, nextSequence: UInt64) {
-        self.address = address
-        self.token = token
-        self.epoch = epoch
-        self.nextSequence = nextSequence
-    }
-
-    var hasCredit: Bool { messagesPushed < messagesTotal && bytesPushed < bytesTotal }
-}
-
 /// Pushes entries to owners, either directly from the command during apply or by reading pages from
 /// the store.
 extension InboxMachine {
-    func credit(_ credit: CreditMessage, _ address: WorkerAddress, _ output: MachineOutput) {
+    /// Returns a session's connection if it has granted credit to this leader.
+    @inline(__always)
+    func pusher(of index: Int32) -> UnsafeMutablePointer<SessionConnection>? {
+        guard sessions[index].pointee.connection >= 0 else { return nil }
+        let connection = connections[pointer: sessions[index].pointee.connection]
+        return connection.pointee.push == .off ? nil : connection
+    }
+
+    func credit(_ credit: CreditMessage, _ output: MachineOutput) {
         let index = find(credit.session)
         guard index >= 0, sessions[index].pointee.kind == .stored else {
             return evictOrphanedOwner(credit, output)
         }
         let session = sessions[index]
         guard session.pointee.connection >= 0,
-            session.pointee.ownerEpoch == credit.ownerEpoch.rawValue
+            session.pointee.ownerEpoch == credit.ownerEpoch.rawValue,
+            connections[pointer: session.pointee.connection].pointee.grant(credit)
         else { return }
-        let pusher: Pusher
-        if credit.restarts {
-            let connection = connections[pointer: session.pointee.connection].pointee
-            pusher = Pusher(
-                address: address, token: connection.token, epoch: credit.ownerEpoch.rawValue,
-                nextSequence: credit.cursor &+ 1)
-            session.pointee.pusher = pusher
-        } else if let known = session.pointee.pusher, known.epoch == credit.ownerEpoch.rawValue {
-            pusher = known
-        } else {
-            return
-        }
-        pusher.messagesTotal = max(pusher.messagesTotal, credit.messagesTotal)
-        pusher.bytesTotal = max(pusher.bytesTotal, credit.bytesTotal)
         pump(index, output)
-    }
-
-    /// Whether an entry is within the window in which packet IDs are unique.
-    private func fitsWindow(_ queue: SessionQueue?, _ sequence: UInt64) -> Bool {
-        guard let oldest = queue?.oldestSequence else { return true }
-        return sequence < oldest || sequence - oldest < InboxLimits.packetIDWindow
     }
 
     /// Pushes a new entry immediately if the owner already has every earlier entry.
@@ -76,33 +35,56 @@ extension InboxMachine {
             if !leaseAtApply(index, entry, record, output) { dispatchGroup(index, output) }
             return
         }
-        guard let pusher = session.pointee.pusher, pusher.readToken == 0, pusher.hasCredit,
-            fitsWindow(session.pointee.queue, entry.sequence)
+        guard let pusher = pusher(of: index), pusher.pointee.push != .reading,
+            pusher.pointee.hasCredit, entry.sequence < session.pointee.queue?.windowEnd ?? .max
         else { return }
         // An earlier entry has not been pushed, for example after a split. Push the new entry
         // together with it.
-        if pusher.nextSequence < entry.sequence { return pump(index, output) }
-        guard pusher.nextSequence == entry.sequence else { return }
-        pusher.nextSequence = entry.sequence + 1
-        if entry.body >= 0 {
-            share(pusher, entry, ids)
-        } else {
-            push(pusher, sequence: entry.sequence, flags: entry.flags & 7, ids, record, output)
+        if pusher.pointee.nextSequence < entry.sequence { return pump(index, output) }
+        guard pusher.pointee.nextSequence == entry.sequence else { return }
+        pusher.pointee.nextSequence = entry.sequence + 1
+        let flags = entry.flags & 7
+        guard entry.body >= 0 else {
+            return push(to: index, sequence: entry.sequence, flags: flags, ids, record, output)
+        }
+        pusher.pointee.recordPush(bytes: Int(entry.byteCount))
+        sharers.block(to: pusher.pointee.address).bytes.append(
+            sharer: pusher.pointee.token, epoch: session.pointee.ownerEpoch,
+            sequence: entry.sequence,
+            flags: flags, ids)
+    }
+
+    /// Does the work of `pushAtApply` for the entries of a run, with one frame. `records` is
+    /// positioned at the first of their messages.
+    func pushRun(
+        _ sequences: Range<UInt64>, _ run: InsertRun, _ records: FieldReader,
+        _ receiver: InsertReceiver, to index: Int32, _ output: MachineOutput
+    ) {
+        let end = min(sequences.upperBound, sessions[index].pointee.queue?.windowEnd ?? .max)
+        // If the owner is behind, the run's first message has already started a read.
+        guard let pusher = pusher(of: index), pusher.pointee.push != .reading,
+            pusher.pointee.hasCredit, pusher.pointee.nextSequence == sequences.lowerBound,
+            sequences.lowerBound < end
+        else { return }
+        var records = records
+        output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
+            writer.append(
+                pushTo: pusher.pointee.token, epoch: sessions[index].pointee.ownerEpoch, count: 0)
+            let countAt = writer.count - 2
+            while pusher.pointee.nextSequence < end, pusher.pointee.hasCredit {
+                let record = run.nextRecord(&records)
+                writer.append(
+                    pushed: pusher.pointee.nextSequence, flags: receiver.options.stored,
+                    receiver.subscriptionIDs, record)
+                pusher.pointee.recordPush(bytes: record.count)
+                pusher.pointee.nextSequence += 1
+            }
+            let count = pusher.pointee.nextSequence - sequences.lowerBound
+            writer.patch(bigEndian: UInt16(count), at: countAt)
         }
     }
 
-    /// Adds an owner to the recipients of a message that several queues share. `pushShared` sends
-    /// the message.
-    private func share(
-        _ pusher: Pusher, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer
-    ) {
-        pusher.messagesPushed += 1
-        pusher.bytesPushed += UInt64(entry.byteCount)
-        sharers.block(to: pusher.address).bytes.append(
-            sharer: pusher, sequence: entry.sequence, flags: entry.flags & 7, ids)
-    }
-
-    /// Sends a message to all owners that `share` has collected, with one copy per worker. Must be
+    /// Sends a shared body to the owners that `pushAtApply` has collected, once per worker. Must be
     /// called before anything else is pushed to these owners, so that their entries stay in order.
     func pushShared(_ record: UnsafeRawBufferPointer, _ output: MachineOutput) {
         guard sharers.mayHaveMail else { return }
@@ -128,14 +110,15 @@ extension InboxMachine {
         if session.pointee.kind == .group {
             return pushUnloggedToMember(index, receiver, record, output)
         }
-        guard let pusher = session.pointee.pusher else {
+        guard let pusher = pusher(of: index) else {
             return reportDropped(index, .qos0Offline, 1, output)
         }
-        guard hasMailCapacity(for: pusher.address, output) else {
+        guard hasMailCapacity(for: pusher.pointee.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)
         }
         push(
-            pusher, sequence: 0, flags: receiver.options.stored, receiver.subscriptionIDs, record,
+            to: index, sequence: 0, flags: receiver.options.stored, receiver.subscriptionIDs,
+            record,
             output)
     }
 
@@ -146,21 +129,15 @@ extension InboxMachine {
     }
 
     private func push(
-        _ pusher: Pusher, sequence: UInt64, flags: UInt8, _ ids: UnsafeRawBufferPointer,
+        to index: Int32, sequence: UInt64, flags: UInt8, _ ids: UnsafeRawBufferPointer,
         _ record: UnsafeRawBufferPointer, _ output: MachineOutput
     ) {
-        pusher.messagesPushed += 1
-        pusher.bytesPushed += UInt64(record.count)
-        output.sendBuffer.send(.inboxPush, to: pusher.address) { writer in
-            writer.append(InboxLimits.formatVersion)
-            writer.append(bigEndian: pusher.token)
-            writer.append(bigEndian: pusher.epoch)
-            writer.append(bigEndian: UInt16(1))
-            writer.append(bigEndian: sequence)
-            writer.append(flags)
-            writer.append(UInt8(ids.count / 4))
-            writer.append(ids)
-            writer.append(bytes32: record)
+        guard let pusher = pusher(of: index) else { return }
+        pusher.pointee.recordPush(bytes: record.count)
+        output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
+            writer.append(
+                pushTo: pusher.pointee.token, epoch: sessions[index].pointee.ownerEpoch, count: 1)
+            writer.append(pushed: sequence, flags: flags, ids, record)
         }
     }
 
@@ -176,7 +153,7 @@ extension InboxMachine {
             let head = InsertMessageHead(&fields)
             for _ in 0..<head.receiverCount {
                 let receiver = InsertReceiver(&fields)
-                let index = foundSessions[next]
+                let index = found.sessions[next]
                 if index >= 0, sessions[index].pointee.wants(head) {
                     pushUnlogged(index, receiver, head.record, output)
                 }
@@ -193,23 +170,21 @@ extension InboxMachine {
 
     private func readNextPage(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
-        guard leaderTerm != nil, let pusher = session.pointee.pusher, pusher.readToken == 0,
-            !pusher.isWaitingToRead
+        guard leaderTerm != nil, let pusher = pusher(of: index), pusher.pointee.push == .ready
         else { return }
         guard let queue = session.pointee.queue else {
-            pusher.nextSequence = max(pusher.nextSequence, session.pointee.nextSequence)
+            pusher.pointee.nextSequence = max(
+                pusher.pointee.nextSequence, session.pointee.nextSequence)
             return
         }
         var page = EntryPage()
-        var at = queue.firstIndex(atOrAfter: pusher.nextSequence)
+        var at = queue.firstIndex(atOrAfter: pusher.pointee.nextSequence)
         var isCaughtUp = true
         while at < queue.entries.count {
             let entry = queue.entries[at]
             if !entry.isRemoved {
-                guard page.hasRoom,
-                    pusher.messagesPushed + UInt64(page.entries.count) < pusher.messagesTotal,
-                    pusher.bytesPushed + UInt64(page.bytes) < pusher.bytesTotal,
-                    fitsWindow(queue, entry.sequence)
+                guard page.hasRoom, page.entries.count < pusher.pointee.messageCredit,
+                    page.bytes < pusher.pointee.byteCredit, entry.sequence < queue.windowEnd
                 else {
                     isCaughtUp = false
                     break
@@ -221,13 +196,13 @@ extension InboxMachine {
         if page.entries.isEmpty {
             guard isCaughtUp else { return }
             let end = queue.paged?.first ?? session.pointee.nextSequence
-            pusher.nextSequence = max(pusher.nextSequence, end)
+            pusher.pointee.nextSequence = max(pusher.pointee.nextSequence, end)
         } else if !hasRoomForRead, !page.keys.isEmpty {
-            pusher.isWaitingToRead = true
+            pusher.pointee.push = .waitingToRead
             waitToRead(index)
         } else {
-            let purpose = PendingRead.Purpose.push(epoch: pusher.epoch, page.entries)
-            pusher.readToken = read(index, page.keys, byteCount: page.bytes, purpose, output)
+            let token = read(index, page.keys, byteCount: page.bytes, .push(page.entries), output)
+            pusher.pointee.beginRead(token)
         }
     }
 
@@ -249,7 +224,9 @@ extension InboxMachine {
             nextPump += 1
             // The record may have been removed in the meantime.
             guard parts.session >= 0 else { continue }
-            parts.pusher?.isWaitingToRead = false
+            if let pusher = pusher(of: parts.session), pusher.pointee.push == .waitingToRead {
+                pusher.pointee.push = .ready
+            }
             if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
                 paged.loading = .idle
             }
@@ -303,23 +280,18 @@ extension InboxMachine {
     }
 
     func completePush(
-        _ index: Int32, _ token: UInt64, _ epoch: UInt64, _ entries: [EntryRead],
+        _ index: Int32, _ token: UInt64, _ entries: [EntryRead],
         _ values: [[UInt8]?], _ output: MachineOutput
     ) {
         let session = sessions[index]
-        guard let pusher = session.pointee.pusher, pusher.epoch == epoch,
-            pusher.readToken == token
-        else { return }
-        pusher.readToken = 0
+        guard let pusher = pusher(of: index), pusher.pointee.endRead(token) else { return }
         var done = session.pointee.queue == nil ? entries.count : 0
         if let queue = session.pointee.queue {
             let sentThrough = session.pointee.sentThrough
-            output.sendBuffer.send(.inboxPush, to: pusher.address) { writer in
-                writer.append(InboxLimits.formatVersion)
-                writer.append(bigEndian: pusher.token)
-                writer.append(bigEndian: pusher.epoch)
-                let countAt = writer.count
-                writer.append(bigEndian: UInt16(0))
+            output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
+                writer.append(
+                    pushTo: pusher.pointee.token, epoch: session.pointee.ownerEpoch, count: 0)
+                let countAt = writer.count - 2
                 var count: UInt16 = 0
                 for one in entries {
                     if let at = queue.index(of: one.sequence) {
@@ -329,12 +301,11 @@ extension InboxMachine {
                             isRedelivery: entry.qos > 0 && entry.sequence <= sentThrough)
                         // The row is not readable yet. Stop here; the next credit triggers a retry.
                         guard let bytes else { break }
-                        pusher.messagesPushed += 1
-                        pusher.bytesPushed += UInt64(bytes)
+                        pusher.pointee.recordPush(bytes: bytes)
                         count += 1
                     }
                     done += 1
-                    pusher.nextSequence = max(pusher.nextSequence, one.sequence + 1)
+                    pusher.pointee.nextSequence = max(pusher.pointee.nextSequence, one.sequence + 1)
                 }
                 writer.patch(bigEndian: count, at: countAt)
             }
@@ -355,12 +326,33 @@ struct EntryPage {
 }
 
 extension ByteWriter {
+    /// Appends the header of a `PushMessage`, which ends with the number of its entries.
+    fileprivate mutating func append(pushTo token: UInt64, epoch: UInt64, count: UInt16) {
+        append(InboxLimits.formatVersion)
+        append(bigEndian: token)
+        append(bigEndian: epoch)
+        append(bigEndian: count)
+    }
+
+    /// Appends one entry of a `PushMessage`.
+    fileprivate mutating func append(
+        pushed sequence: UInt64, flags: UInt8, _ ids: UnsafeRawBufferPointer,
+        _ record: UnsafeRawBufferPointer
+    ) {
+        append(bigEndian: sequence)
+        append(flags)
+        append(UInt8(ids.count / 4))
+        append(ids)
+        append(bytes32: record)
+    }
+
     /// Appends one owner of a shared message: see `PushMessage.decodeShared`.
     mutating func append(
-        sharer pusher: Pusher, sequence: UInt64, flags: UInt8, _ ids: UnsafeRawBufferPointer
+        sharer token: UInt64, epoch: UInt64, sequence: UInt64, flags: UInt8,
+        _ ids: UnsafeRawBufferPointer
     ) {
-        append(bigEndian: pusher.token)
-        append(bigEndian: pusher.epoch)
+        append(bigEndian: token)
+        append(bigEndian: epoch)
         append(bigEndian: sequence)
         append(flags)
         append(UInt8(ids.count / 4))

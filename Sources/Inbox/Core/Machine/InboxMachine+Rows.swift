@@ -77,7 +77,7 @@ extension InboxMachine {
     }
 
     /// Writes the counters, which cannot be derived from the other rows once the rows with the
-    /// highest numbers are deleted.
+    /// highest numbers are deleted, and the summaries of the blocks that have been paged out.
     func putCounters(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         beginKey(index, .counters)
@@ -97,6 +97,12 @@ extension InboxMachine {
             value.append(bigEndian: discarded?.dueAt ?? 0)
         }
         put(output)
+        for block in paged?.takeNewBlocks() ?? [] where version >= .isolation {
+            beginKey(index, .counters, block.first)
+            beginValue()
+            block.encode(into: &value)
+            insert(output)
+        }
     }
 
     /// Returns the extras of a record, creating them if needed.
@@ -114,7 +120,10 @@ extension InboxMachine {
         if let extras = session.pointee.extras, extras.isEmpty, extras.outboxOrigin == 0 {
             session.pointee.extras = nil
         }
-        if session.pointee.queue?.isEmpty == true { session.pointee.queue = nil }
+        guard session.pointee.queue?.isEmpty == true else { return }
+        session.pointee.queue = nil
+        // A pending read finds its record through the parts, which may be gone now.
+        pusher(of: index)?.pointee.push = .ready
     }
 
     /// The name of a record, for messages.

@@ -139,8 +139,7 @@ extension InboxMachine {
         dropWork(index)
         // An in-flight read completes on the left half, which ignores the result.
         sessions[index].pointee.extras?.isReadingOutbox = false
-        sessions[index].pointee.pusher?.readToken = 0
-        sessions[index].pointee.pusher?.isWaitingToRead = false
+        if connection?.push != .off { connection?.push = .ready }
         cancelGroupRead(index)
         if let queue = sessions[index].pointee.queue {
             queue.paged?.loading = .idle

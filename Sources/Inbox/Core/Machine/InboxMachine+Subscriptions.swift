@@ -43,13 +43,13 @@ extension InboxMachine {
             }
             let old = session.pointee.bytes.subscription(subscription.filter)
             if old == nil,
-                isFull(session.pointee.subscriptionCount, command.filtersMax)
-                    || openIntents(index) >= InboxLimits.intentsMax
+                session.pointee.hasFilters(atLeast: command.filtersMax)
+                    || !session.pointee.hasRoomForIntent
             {
                 result.items.append(.init(outcome: .quotaExceeded, intent: 0))
                 continue
             }
-            let isKnown = old == subscription && !hasOpenIntent(index, subscription.filter)
+            let isKnown = old == subscription && !session.pointee.hasIntent(subscription.filter)
             var intent: UInt64 = 0
             if !isKnown {
                 putSubscription(index, subscription, isNew: old == nil, output)
@@ -59,10 +59,6 @@ extension InboxMachine {
             result.items.append(.init(outcome: old == nil ? .changed : .replaced, intent: intent))
         }
         finishSubscriptions(index, result, output)
-    }
-
-    private func isFull(_ count: UInt32, _ most: UInt32) -> Bool {
-        most == SubscribeCommand.noneNew || most > 0 && count >= most
     }
 
     func unsubscribe(
@@ -107,27 +103,18 @@ extension InboxMachine {
     private func isBusy(
         _ index: Int32, _ filter: [UInt8], before number: UInt64, _ output: MachineOutput
     ) -> Bool {
-        guard let extras = sessions[index].pointee.extras,
-            let other = extras.intents.first(where: {
-                $0.number < number && $0.incarnation == sessions[index].pointee.incarnation
-                    && $0.subscription.filter == filter
-            })
+        guard let extras = sessions[index].pointee.extras else { return false }
+        let numbers = extras.intents.numbers(of: filter)
+        let incarnation = sessions[index].pointee.incarnation
+        guard let oldest = numbers.first(where: { extras.intents[$0]?.incarnation == incarnation }),
+            oldest < number, let other = extras.intents[oldest]
         else { return false }
         if other.carrier == .home,
             other.emittedAt + InboxLimits.blockingIntentRetryMilliseconds <= time.milliseconds
         {
-            emitIntents(index, output) { $0.subscription.filter == filter }
+            emit(numbers.compactMap { extras.intents[$0] }, of: index, output)
         }
         return true
-    }
-
-    private func openIntents(_ index: Int32) -> Int {
-        sessions[index].pointee.extras?.intents.count ?? 0
-    }
-
-    private func hasOpenIntent(_ index: Int32, _ filter: [UInt8]) -> Bool {
-        sessions[index].pointee.extras?.intents.contains { $0.subscription.filter == filter }
-            ?? false
     }
 
     private func putSubscription(
@@ -159,20 +146,19 @@ extension InboxMachine {
             subscription: subscription, carrier: carrier, emittedAt: time.milliseconds)
         extras(index).intents.append(intent)
         addWork(index)
-        putIntent(index, intent, output)
+        encode(intent, of: index)
+        insert(output)
         return intent.number
     }
 
-    private func putIntent(
-        _ index: Int32, _ intent: SessionExtras.Intent, _ output: MachineOutput
-    ) {
+    /// Fills the scratch key and value with the row of an intent.
+    private func encode(_ intent: SessionExtras.Intent, of index: Int32) {
         beginKey(index, .intent, intent.number)
         beginValue()
         value.append(intent.isAddition ? 1 : 0)
         value.append(bigEndian: intent.incarnation)
         intent.subscription.encode(into: &value)
         intent.carrier.encode(into: &value)
-        put(output)
     }
 
     /// Reassigns the intents of a fenced node epoch to the home worker. Returns false if there were
@@ -181,15 +167,17 @@ extension InboxMachine {
         _ index: Int32, of node: NodeID, through epoch: LivenessEpoch, _ output: MachineOutput
     ) -> Bool {
         guard let extras = sessions[index].pointee.extras else { return false }
-        let lost = extras.intents.indices.filter {
-            extras.intents[$0].carrier.node == node && extras.intents[$0].carrier.epoch <= epoch
+        let lost = extras.intents.all().filter {
+            $0.carrier.node == node && $0.carrier.epoch <= epoch
         }
         guard let first = lost.first else { return false }
-        for at in lost {
-            extras.intents[at].carrier = .home
-            putIntent(index, extras.intents[at], output)
+        for var intent in lost {
+            intent.carrier = .home
+            extras.intents.update(intent)
+            encode(intent, of: index)
+            put(output)
         }
-        emitIntents(index, from: extras.intents[first].number, output)
+        emitIntents(index, from: first.number, output)
         return true
     }
 
@@ -238,7 +226,7 @@ extension InboxMachine {
     private func repairRoute(
         _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?, _ output: MachineOutput
     ) {
-        guard openIntents(index) < InboxLimits.intentsMax else { return }
+        guard sessions[index].pointee.hasRoomForIntent else { return }
         let subscription = wanted ?? StoredSubscription(filter: filter, options: 0)
         let number = addIntent(index, isAddition: wanted != nil, subscription, output)
         putCounters(index, output)
@@ -248,7 +236,7 @@ extension InboxMachine {
     private func removeLate(
         _ index: Int32, _ done: SessionExtras.Intent, _ output: MachineOutput
     ) {
-        guard openIntents(index) < InboxLimits.intentsMax else { return }
+        guard sessions[index].pointee.hasRoomForIntent else { return }
         let number = addIntent(
             index, isAddition: false, done.subscription, of: done.incarnation, output)
         putCounters(index, output)
@@ -258,10 +246,9 @@ extension InboxMachine {
     private func removeIntent(
         _ index: Int32, _ number: UInt64, _ output: MachineOutput
     ) -> SessionExtras.Intent? {
-        guard let extras = sessions[index].pointee.extras,
-            let position = extras.intents.firstIndex(where: { $0.number == number })
-        else { return nil }
-        let intent = extras.intents.remove(at: position)
+        guard let intent = sessions[index].pointee.extras?.intents.remove(number) else {
+            return nil
+        }
         beginKey(index, .intent, number)
         delete(output)
         return intent
@@ -292,29 +279,31 @@ extension InboxMachine {
 
     /// Sends the home worker its pending intents, starting at `number`.
     func emitIntents(_ index: Int32, from number: UInt64, _ output: MachineOutput) {
-        emitIntents(index, output) { $0.number >= number && $0.carrier == .home }
+        let pending = sessions[index].pointee.extras?.intents.all(from: number) ?? []
+        emit(pending.filter { $0.carrier == .home }, of: index, output)
     }
 
     /// Sends the home worker the intents that have not been completed within their timeout.
     func emitOverdueIntents(_ index: Int32, _ output: MachineOutput) {
-        emitIntents(index, output) {
+        let overdue = sessions[index].pointee.extras?.intents.all().filter {
             let patience =
                 $0.carrier == .home
                 ? InboxLimits.retryMilliseconds : InboxLimits.abandonedMilliseconds
             return $0.emittedAt + patience <= time.milliseconds
         }
+        emit(overdue ?? [], of: index, output)
     }
 
-    private func emitIntents(
-        _ index: Int32, _ output: MachineOutput, where isWanted: (SessionExtras.Intent) -> Bool
-    ) {
+    private func emit(_ chosen: [SessionExtras.Intent], of index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras else { return }
-        let chosen = extras.intents.indices.filter { isWanted(extras.intents[$0]) }
-        for at in chosen { extras.intents[at].emittedAt = time.milliseconds }
+        for var intent in chosen {
+            intent.emittedAt = time.milliseconds
+            extras.intents.update(intent)
+        }
         let name = name(index)
         var rest = chosen[...]
         while !rest.isEmpty {
-            let page = rest.prefix(InboxLimits.intentsPerMessage).map { extras.intents[$0] }
+            let page = Array(rest.prefix(InboxLimits.intentsPerMessage))
             rest = rest.dropFirst(page.count)
             output.sendBuffer.send(.intentReady, to: options.home) { writer in
                 writer.append(InboxLimits.formatVersion)
@@ -332,13 +321,8 @@ extension InboxMachine {
     /// Returns as many subscriptions as fit in `bytesMax`, omitting the first `skip`.
     func subscriptionPage(_ index: Int32, skip: Int, bytesMax: Int) -> SubscriptionsResponse {
         var response = SubscriptionsResponse(subscriptions: [], hasMore: false)
-        var skipped = 0
         var bytes = 0
-        sessions[index].pointee.bytes.forEachSubscription { subscription in
-            if skipped < skip {
-                skipped += 1
-                return true
-            }
+        sessions[index].pointee.bytes.forEachSubscription(skipping: skip) { subscription in
             bytes += subscription.filter.count + 7
             if bytes > bytesMax {
                 response.hasMore = true
@@ -348,5 +332,18 @@ extension InboxMachine {
             return true
         }
         return response
+    }
+}
+
+extension Session {
+    /// `most` is a `SubscribeCommand.filtersMax`.
+    fileprivate func hasFilters(atLeast most: UInt32) -> Bool {
+        most == SubscribeCommand.noneNew || most > 0 && subscriptionCount >= most
+    }
+
+    fileprivate var hasRoomForIntent: Bool { extras?.intents.count ?? 0 < InboxLimits.intentsMax }
+
+    fileprivate func hasIntent(_ filter: [UInt8]) -> Bool {
+        extras?.intents.numbers(of: filter).isEmpty == false
     }
 }

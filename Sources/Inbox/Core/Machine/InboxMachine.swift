@@ -48,6 +48,8 @@ package final class InboxMachine: RangeMachine {
     var bodies = BodyTable()
     /// The range time: the latest timestamp seen so far.
     var time = WallTime.zero
+    /// The cluster version of the item that is being applied.
+    private(set) var version = ClusterVersion.legacy
     /// The highest owner epoch seen so far.
     var epochMax: UInt64 = 0
 
@@ -74,7 +76,7 @@ package final class InboxMachine: RangeMachine {
     /// Leader only: reads for queues were interrupted, and the next `applyDue` restarts them.
     var mustRestartReads = false
     /// Scratch state for `load`.
-    var loadedPaging = LoadedPaging()
+    var loading = LoadPosition()
     var split = InboxSplit()
     /// The buckets at which this range was split from another, in ascending order; see
     /// `InboxMachine+Split`.
@@ -83,11 +85,10 @@ package final class InboxMachine: RangeMachine {
     /// Reusable scratch buffers for the keys and values of rows.
     var key = ByteWriter(capacity: 256)
     var value = ByteWriter(capacity: 1024)
-    /// Scratch state for `insert`: each receiver's record, and each message's lowest bucket.
-    var foundSessions: [Int32] = []
-    var foundBuckets: [UInt16] = []
+    /// Scratch state for `insert`.
+    var found = FoundReceivers()
     /// Scratch state for `insert`: the owners that get the current message immediately, grouped by
-    /// worker; see `share`.
+    /// worker; see `pushShared`.
     let sharers = SendBuffer()
 
     package init(options: Options) {
@@ -191,7 +192,7 @@ package final class InboxMachine: RangeMachine {
         body.withUnsafeBytes { raw in
             switch kind {
             case .inboxCredit:
-                if let credit = CreditMessage.decode(raw) { self.credit(credit, address, output) }
+                if let credit = CreditMessage.decode(raw) { self.credit(credit, output) }
             case .ownerReleased:
                 if let released = OwnerReleasedMessage.decode(raw) {
                     ownerReleased(released, output)
@@ -242,8 +243,7 @@ package final class InboxMachine: RangeMachine {
         let index = read.parts.session
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {
-        case .push(let epoch, let entries):
-            completePush(index, token, epoch, entries, values, output)
+        case .push(let entries): completePush(index, token, entries, values, output)
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
@@ -271,12 +271,13 @@ package final class InboxMachine: RangeMachine {
     func advance(to position: ApplyPosition) {
         bodies.finishLoading()
         time = max(time, position.time)
+        version = position.version
     }
 
     /// Discards the state of a record that only a leader keeps.
     func dropVolatileState(of index: Int32) {
+        pusher(of: index)?.pointee.push = .off
         guard sessions[index].pointee.parts != nil else { return }
-        sessions[index].pointee.pusher = nil
         sessions[index].pointee.leases = nil
         sessions[index].pointee.queue?.paged?.loading = .idle
         if let extras = sessions[index].pointee.extras {
@@ -290,8 +291,8 @@ package final class InboxMachine: RangeMachine {
 struct PendingRead {
     /// What is done with the values.
     enum Purpose {
-        /// Entries for the owner of this epoch.
-        case push(epoch: UInt64, [EntryRead])
+        /// Entries for the attached connection.
+        case push([EntryRead])
         /// Outbox entries to be fanned out.
         case outbox([SessionExtras.OutboxEntry])
         /// Entries for a group's members.

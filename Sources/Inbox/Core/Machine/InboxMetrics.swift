@@ -26,12 +26,17 @@ extension InboxMachine {
     /// Bytes of one owner's cell.
     package static var ownerCellBytes: Int { MemoryLayout<OwnerTable.Owner>.stride }
 
+    /// Bytes of the cells of one session and its connection.
+    package static var connectedSessionBytes: Int {
+        MemoryLayout<Session>.stride + MemoryLayout<SessionConnection>.stride
+    }
+
     /// Bytes of owners, client ids and principals included.
     package var ownerBytes: Int { owners.byteCount }
 
     /// The bytes of the records' cells, table slots and timers, excluding the records' own
     /// allocations. Does not iterate over the records.
-    package var recordBytes: Int { sessions.byteCount }
+    package var recordBytes: Int { sessions.byteCount + connections.byteCount }
 
     /// Iterates over all records, so do not call this in every turn.
     package var metrics: InboxMetrics {
@@ -82,7 +87,7 @@ extension InboxMachine {
             }
         }
         if let extras = sessions[index].pointee.extras {
-            for intent in extras.intents {
+            for intent in extras.intents.all() {
                 lines.append("\(intent.number) \(intent.isAddition) \(intent.incarnation)")
                 lines.append("\(intent.subscription) \(intent.carrier)")
             }

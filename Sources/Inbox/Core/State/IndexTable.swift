@@ -152,14 +152,14 @@ func equal(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> B
         }
         offset &+= 8
     }
+    if offset > 0 {
+        let last = left.count &- 8
+        return left.loadUnaligned(fromByteOffset: last, as: UInt64.self)
+            == right.loadUnaligned(fromByteOffset: last, as: UInt64.self)
+    }
     while offset < left.count {
         if left[offset] != right[offset] { return false }
         offset &+= 1
     }
     return true
-}
-
-/// Whether `left` sorts before `right` in lexicographic byte order.
-func precedes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
-    left.lexicographicallyPrecedes(right)
 }

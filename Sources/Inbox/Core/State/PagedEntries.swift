@@ -31,6 +31,10 @@ final class PagedEntries {
     /// replicas may have different page boundaries.
     private var pageEnds: ArraySlice<UInt64> = []
     private var lastPage = PageFill()
+    /// The paged entries after the last block boundary. Equal on all replicas.
+    private var lastBlock = PagedBlock.Builder()
+    /// The blocks whose rows the current command has yet to write.
+    private(set) var newBlocks: [PagedBlock] = []
 
     init(first: UInt64) {
         self.first = first
@@ -48,6 +52,27 @@ final class PagedEntries {
         end = entry.sequence + 1
         if entry.body >= 0 { sharedBodies.append((entry.sequence, entry.body)) }
         if lastPage.add(entry) { pageEnds.append(end) }
+        if let block = lastBlock.append(entry) { newBlocks.append(block) }
+    }
+
+    /// Adds the entries of a stored block, which starts at `end`.
+    func appendPaged(_ block: PagedBlock) {
+        if !lastPage.hasRoom(for: block) { endPage(at: block.first) }
+        end = block.end
+        for last in block.pageBreaks { endPage(at: block.first + UInt64(last) + 1) }
+        let isFull = lastPage.add(entries: Int(PagedBlock.entryCount), bytes: Int(block.bytes))
+        if isFull { endPage(at: end) }
+    }
+
+    private func endPage(at sequence: UInt64) {
+        if sequence > pageEnds.last ?? first { pageEnds.append(sequence) }
+        lastPage = PageFill()
+    }
+
+    @discardableResult
+    func takeNewBlocks() -> [PagedBlock] {
+        defer { newBlocks = [] }
+        return newBlocks
     }
 
     /// Pages out the recent entries.
@@ -66,12 +91,16 @@ final class PagedEntries {
         sharedBodies.insert(
             contentsOf: entries.filter { $0.body >= 0 }.map { ($0.sequence, $0.body) },
             at: sharedBodies.startIndex)
+        var builder = PagedBlock.Builder()
+        newBlocks += entries.compactMap { builder.append($0) }
+        if lastBlock.count == count { lastBlock.prepend(builder) }
         first = oldest.sequence
     }
 
     /// Removes the oldest paged entry. Returns the index of its shared body, or -1.
     func removeFirst() -> Int32 {
         defer { first += 1 }
+        if lastBlock.count == count { lastBlock.removeFirst() }
         if pageEnds.first == first + 1 { pageEnds.removeFirst() }
         return sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
     }
@@ -121,8 +150,17 @@ private struct PageFill {
 
     /// Returns true if the entry completes the page; the next entry begins a new one.
     mutating func add(_ entry: SessionQueue.Entry) -> Bool {
-        entries += 1
-        bytes += Int(entry.byteCount)
+        add(entries: 1, bytes: Int(entry.byteCount))
+    }
+
+    func hasRoom(for block: PagedBlock) -> Bool {
+        entries + Int(PagedBlock.entryCount) <= InboxLimits.indexPageEntries
+            && bytes + Int(block.bytes) < InboxLimits.indexPageBytes
+    }
+
+    mutating func add(entries count: Int, bytes byteCount: Int) -> Bool {
+        entries += count
+        bytes += byteCount
         guard entries >= InboxLimits.indexPageEntries || bytes >= InboxLimits.indexPageBytes else {
             return false
         }

@@ -15,6 +15,9 @@ extension Session {
             return false
         }
         let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
+        if let pages = bytes.pages {
+            return pages.hasMatch(for: topic, after: []) || pages.hasOrderedGroup(for: topic)
+        }
         var isFound = false
         bytes.forEachSubscription { subscription in
             // The filter of an ordered group's member follows `$oshare/NAME/`.
@@ -26,5 +29,21 @@ extension Session {
             return !isFound
         }
         return isFound
+    }
+}
+
+extension SubscriptionPages {
+    /// Whether a filter that follows some `$oshare/NAME/` matches the topic.
+    fileprivate func hasOrderedGroup(for topic: UnsafeRawBufferPointer) -> Bool {
+        let (share, slash) = (Array("$oshare/".utf8), UInt8(ascii: "/"))
+        var start = share
+        while let filter = firstFilter(from: start), filter.starts(with: share),
+            let end = filter[share.count...].firstIndex(of: slash)
+        {
+            start = Array(filter[...end])
+            if hasMatch(for: topic, after: start) { return true }
+            start[end] += 1
+        }
+        return false
     }
 }

@@ -3,44 +3,37 @@ import Base
 /// The variable-length data of a session in one allocation: client ID, principal and subscriptions.
 ///
 /// ```
-///   client id | principal | subscription ...
-///   subscription: filter length u16 | options u8 | subscription id u32 | filter
+///   client id | principal | PackedSubscriptions, or a reference to SubscriptionPages
 /// ```
-/// Up to `exactBytesMax`, which covers most sessions, the allocation has the exact size. Larger
-/// allocations grow in steps, so that not every change copies all the data.
+/// The allocation has the exact size. Subscriptions move to pages once they exceed
+/// `PackedSubscriptions.bytesMax`, which those of most sessions never do.
 struct SessionBytes: ~Copyable {
-    private static let exactBytesMax = 1024
+    private typealias PagesReference = Unmanaged<SubscriptionPages>
 
     private var base: UnsafeMutableRawPointer?
     private var clientCount: UInt16
     private var principalCount: UInt16
-    private var subscriptionBytes: UInt32 = 0
+    private var subscriptionBytes: UInt16 = 0
+    private var hasPages = false
 
     init(clientID: UnsafeRawBufferPointer) {
         clientCount = UInt16(clientID.count)
         principalCount = 0
-        base =
-            clientID.count == 0
-            ? nil : .allocate(byteCount: Self.capacity(for: clientID.count), alignment: 8)
+        base = clientID.count == 0 ? nil : .allocate(byteCount: clientID.count, alignment: 8)
         if let start = clientID.baseAddress, clientID.count > 0 {
             base?.copyMemory(from: start, byteCount: clientID.count)
         }
     }
 
-    deinit { base?.deallocate() }
+    deinit {
+        pagesReference?.release()
+        base?.deallocate()
+    }
 
     private var head: Int { Int(clientCount) + Int(principalCount) }
     private var usedBytes: Int { head + Int(subscriptionBytes) }
-    /// Bytes of the allocation.
-    var byteCount: Int { Self.capacity(for: usedBytes) }
-
-    /// Returns the allocation size for `count` bytes. Above `exactBytesMax` it is rounded up by at
-    /// most an eighth.
-    private static func capacity(for count: Int) -> Int {
-        guard count > exactBytesMax else { return count }
-        let step = 1 << (Int.bitWidth - count.leadingZeroBitCount - 4)
-        return (count + step - 1) & ~(step - 1)
-    }
+    /// Bytes of the allocation and of the pages.
+    var byteCount: Int { usedBytes + (pages?.byteCount ?? 0) }
 
     private func part(_ offset: Int, _ count: Int) -> UnsafeRawBufferPointer {
         guard let base, count > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
@@ -49,7 +42,17 @@ struct SessionBytes: ~Copyable {
 
     var clientID: UnsafeRawBufferPointer { part(0, Int(clientCount)) }
     var principal: UnsafeRawBufferPointer { part(Int(clientCount), Int(principalCount)) }
-    var subscriptions: UnsafeRawBufferPointer { part(head, Int(subscriptionBytes)) }
+    /// Valid if there are no `pages`.
+    private var packed: PackedSubscriptions {
+        PackedSubscriptions(bytes: part(head, Int(subscriptionBytes)))
+    }
+
+    private var pagesReference: PagesReference? {
+        hasPages ? base?.loadUnaligned(fromByteOffset: head, as: PagesReference.self) : nil
+    }
+
+    /// Nil if the session has few subscriptions.
+    var pages: SubscriptionPages? { pagesReference?.takeUnretainedValue() }
 
     /// Replaces `count` bytes at `offset` with `bytes`, which must not point into this allocation.
     private mutating func splice(
@@ -57,10 +60,9 @@ struct SessionBytes: ~Copyable {
     ) {
         let total = usedBytes
         let size = total - count + bytes.count
-        let capacity = Self.capacity(for: size)
-        let moves = capacity != Self.capacity(for: total)
+        let moves = size != total
         let old = base
-        if moves { base = size == 0 ? nil : .allocate(byteCount: capacity, alignment: 8) }
+        if moves { base = size == 0 ? nil : .allocate(byteCount: size, alignment: 8) }
         if let base {
             if let old {
                 if moves { base.copyMemory(from: old, byteCount: offset) }
@@ -82,99 +84,54 @@ struct SessionBytes: ~Copyable {
         }
     }
 
-    mutating func removeSubscriptions() {
-        splice(head, Int(subscriptionBytes), UnsafeRawBufferPointer(start: nil, count: 0))
-        subscriptionBytes = 0
-    }
-
-    /// Returns the offset of a filter's record within `subscriptions`, or nil.
-    private func position(of filter: [UInt8]) -> Int? {
-        let bytes = subscriptions
-        var offset = 0
-        while offset < bytes.count {
-            let count = Self.filterCount(bytes, offset)
-            if count == filter.count,
-                filter.withUnsafeBytes({
-                    equal(
-                        $0, UnsafeRawBufferPointer(rebasing: bytes[offset + 7..<offset + 7 + count])
-                    )
-                })
-            {
-                return offset
-            }
-            offset += 7 + count
-        }
-        return nil
-    }
-
-    private static func filterCount(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> Int {
-        Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt16.self)))
+    /// `range` is relative to the start of the subscriptions.
+    private mutating func replace(_ range: Range<Int>, with bytes: UnsafeRawBufferPointer) {
+        splice(head + range.lowerBound, range.count, bytes)
+        subscriptionBytes = UInt16(Int(subscriptionBytes) - range.count + bytes.count)
     }
 
     func subscription(_ filter: [UInt8]) -> StoredSubscription? {
-        guard let offset = position(of: filter) else { return nil }
-        return Self.subscription(subscriptions, offset)
+        if let pages { pages.subscription(filter) } else { packed.subscription(filter) }
     }
 
-    private static func subscription(
-        _ bytes: UnsafeRawBufferPointer, _ offset: Int
-    ) -> StoredSubscription {
-        let count = filterCount(bytes, offset)
-        return StoredSubscription(
-            filter: [UInt8](bytes[offset + 7..<offset + 7 + count]), options: bytes[offset + 2],
-            subscriptionID: UInt32(
-                bigEndian: bytes.loadUnaligned(fromByteOffset: offset + 3, as: UInt32.self)))
+    /// Calls `body` with each subscription after the first `skip`, in filter order, until it
+    /// returns false.
+    func forEachSubscription(skipping skip: Int = 0, _ body: (StoredSubscription) -> Bool) {
+        if let pages { return pages.forEach(skipping: skip, body) }
+        packed.forEach(from: packed.offset(skipping: skip), body)
     }
 
-    /// Calls `body` with each subscription until it returns false.
-    func forEachSubscription(_ body: (StoredSubscription) -> Bool) {
-        let bytes = subscriptions
-        var offset = 0
-        while offset < bytes.count {
-            if !body(Self.subscription(bytes, offset)) { return }
-            offset += 7 + Self.filterCount(bytes, offset)
-        }
-    }
-
-    /// Inserts a subscription in filter order, or replaces the subscription with the same filter.
-    ///
-    /// The list is sorted so that a session loaded from the store has the same order as one that
-    /// stayed in memory.
+    /// Adds a subscription, or replaces the one with the same filter.
     mutating func putSubscription(_ subscription: StoredSubscription) {
-        removeSubscription(subscription.filter)
-        var offset = 0
-        let bytes = subscriptions
-        while offset < bytes.count {
-            let count = Self.filterCount(bytes, offset)
-            let there = UnsafeRawBufferPointer(rebasing: bytes[offset + 7..<offset + 7 + count])
-            if subscription.filter.withUnsafeBytes({ precedes($0, there) }) { break }
-            offset += 7 + count
+        let size = PackedSubscriptions.headBytes + subscription.filter.count
+        if !hasPages, Int(subscriptionBytes) + size > PackedSubscriptions.bytesMax { moveToPages() }
+        if let pages { return pages.put(subscription) }
+        let old = packed.range(of: subscription.filter)
+        PackedSubscriptions.pack(subscription).withSpan { record in
+            record.withUnsafeBytes { replace(old, with: $0) }
         }
-        insert(subscription, at: offset)
     }
 
-    /// Appends a subscription whose filter sorts after all others, as is the case when loading from
-    /// the store.
-    mutating func appendSubscription(_ subscription: StoredSubscription) {
-        insert(subscription, at: Int(subscriptionBytes))
+    private mutating func moveToPages() {
+        let pages = SubscriptionPages()
+        packed.forEach(from: 0) {
+            pages.put($0)
+            return true
+        }
+        let all = 0..<Int(subscriptionBytes)
+        withUnsafeBytes(of: PagesReference.passRetained(pages)) { replace(all, with: $0) }
+        hasPages = true
     }
 
-    /// `offset` is relative to the start of `subscriptions`.
-    private mutating func insert(_ subscription: StoredSubscription, at offset: Int) {
-        var writer = ByteWriter(capacity: subscription.filter.count + 7)
-        writer.append(bigEndian: UInt16(subscription.filter.count))
-        writer.append(subscription.options)
-        writer.append(bigEndian: subscription.subscriptionID)
-        writer.append(subscription.filter)
-        splice(head + offset, 0, writer.bytes)
-        subscriptionBytes += UInt32(writer.count)
+    mutating func removeSubscription(_ filter: [UInt8]) {
+        guard let pages else { return replace(packed.range(of: filter), with: part(0, 0)) }
+        pages.remove(filter)
+        if pages.isEmpty { removeSubscriptions() }
     }
 
-    @discardableResult
-    mutating func removeSubscription(_ filter: [UInt8]) -> Bool {
-        guard let offset = position(of: filter) else { return false }
-        splice(head + offset, 7 + filter.count, UnsafeRawBufferPointer(start: nil, count: 0))
-        subscriptionBytes -= UInt32(7 + filter.count)
-        return true
+    mutating func removeSubscriptions() {
+        pagesReference?.release()
+        hasPages = false
+        replace(0..<Int(subscriptionBytes), with: part(0, 0))
     }
 }

@@ -111,8 +111,7 @@ final class SessionExtras {
     var outbox: [OutboxEntry] = []
     /// Sorted by packet ID.
     var inbound: [Inbound] = []
-    /// Sorted by intent number.
-    var intents: [Intent] = []
+    var intents = IntentList()
     /// Sorted by (identity, origin).
     var sources: [SourceMark] = []
     /// A lower bound on `usedAt` of all `sources`, in range time. It avoids a scan when no source

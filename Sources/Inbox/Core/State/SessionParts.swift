@@ -3,8 +3,6 @@
 final class SessionParts {
     var queue: SessionQueue?
     var extras: SessionExtras?
-    /// Leader only: the online owner that entries are pushed to.
-    var pusher: Pusher?
     /// Leader only: the online members of a group's inbox and their leases.
     var leases: GroupLeases?
     /// The index of the record, for use by an in-flight read. -1 once the record no longer needs
@@ -16,11 +14,11 @@ final class SessionParts {
     func moved() -> SessionParts {
         let parts = SessionParts()
         (parts.queue, parts.extras) = (queue, extras)
-        (parts.pusher, parts.leases) = (pusher, leases)
+        parts.leases = leases
         return parts
     }
 
-    var isEmpty: Bool { queue == nil && extras == nil && pusher == nil && leases == nil }
+    var isEmpty: Bool { queue == nil && extras == nil && leases == nil }
 }
 
 extension Session {
@@ -32,11 +30,6 @@ extension Session {
     var extras: SessionExtras? {
         get { parts?.extras }
         set { change(newValue != nil) { $0.extras = newValue } }
-    }
-
-    var pusher: Pusher? {
-        get { parts?.pusher }
-        set { change(newValue != nil) { $0.pusher = newValue } }
     }
 
     var leases: GroupLeases? {

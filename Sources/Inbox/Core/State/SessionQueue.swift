@@ -94,6 +94,9 @@ final class SessionQueue {
     var isEmpty: Bool { head == entries.count && paged == nil }
     var oldestSequence: UInt64? { head == entries.count ? paged?.first : entries[head].sequence }
 
+    /// Entries from this sequence number on could repeat the packet ID of the oldest one.
+    var windowEnd: UInt64 { oldestSequence.map { $0 + InboxLimits.packetIDWindow } ?? .max }
+
     /// Adds the newest entry to a queue that has no paged entries.
     func append(_ entry: Entry) {
         entries.append(entry)
@@ -108,6 +111,51 @@ final class SessionQueue {
         if !paged.recent.isEmpty { paged.pageOutRecent() }
         paged.appendPaged(entry)
         countTotals(entry, 1)
+    }
+
+    /// Adds the paged entries of a block while the queue is being loaded.
+    func appendPaged(_ block: PagedBlock) {
+        let paged = paged ?? PagedEntries(first: block.first)
+        self.paged = paged
+        paged.appendPaged(block)
+        qos0Messages += UInt32(block.qos0Messages)
+        count(messages: Int(PagedBlock.entryCount), bytes: Int(block.bytes))
+    }
+
+    /// Adds entries that differ from `first` only in their sizes and consecutive sequence numbers,
+    /// until `nextSize` returns nil. The queue must have no paged entries.
+    @inline(__always)
+    func appendRun(like first: Entry, _ nextSize: (_ sequence: UInt64) -> Int?) {
+        var (entry, byteCount) = (first, 0)
+        while let size = nextSize(entry.sequence) {
+            entry.byteCount = UInt32(size)
+            entries.append(entry)
+            entry.sequence += 1
+            byteCount += size
+        }
+        let added = Int(entry.sequence - first.sequence)
+        residentCount += added
+        if first.qos == 0 { qos0Messages += UInt32(added) }
+        if first.expiresAt != 0, added > 0 { nextExpiry = min(nextExpiry, first.expiresAt) }
+        count(messages: added, bytes: byteCount)
+    }
+
+    /// Removes the oldest entries while each has its message in its own row and `takes` accepts it.
+    @inline(__always)
+    func removeOldest(while takes: (_ sequence: UInt64) -> Bool) {
+        var (removed, byteCount) = (0, 0)
+        while head < entries.count {
+            let entry = entries[head]
+            guard !entry.isRemoved, !entry.isReleased, entry.body < 0, takes(entry.sequence)
+            else { break }
+            if entry.qos == 0 { qos0Messages -= 1 }
+            byteCount += Int(entry.byteCount)
+            removed += 1
+            head += 1
+        }
+        residentCount -= removed
+        count(messages: -removed, bytes: -byteCount)
+        closeGaps()
     }
 
     /// Adds the newest entry after the paged ones, and keeps it in memory.
@@ -175,13 +223,17 @@ final class SessionQueue {
         if entry.isReleased {
             releasedCount = UInt32(Int(releasedCount) + sign)
         } else {
-            messages = UInt32(Int(messages) + sign)
-            bytes = UInt64(Int(bytes) + sign * Int(entry.byteCount))
-            totals.messages = UInt64(Int(totals.messages) + sign)
-            totals.bytes = UInt64(Int(totals.bytes) + sign * Int(entry.byteCount))
             if entry.qos == 0 { qos0Messages = UInt32(Int(qos0Messages) + sign) }
-            line.amounts.storedBytes += sign * Int(entry.byteCount)
+            count(messages: sign, bytes: sign * Int(entry.byteCount))
         }
+    }
+
+    private func count(messages added: Int, bytes byteCount: Int) {
+        messages = UInt32(Int(messages) + added)
+        bytes = UInt64(Int(bytes) + byteCount)
+        totals.messages = UInt64(Int(totals.messages) + added)
+        totals.bytes = UInt64(Int(totals.bytes) + byteCount)
+        line.amounts.storedBytes += byteCount
     }
 
     /// Returns the index of the first entry, removed or not, whose sequence number is at least
@@ -224,6 +276,10 @@ final class SessionQueue {
         count(entries[index], -1)
         entries[index].flags |= Entry.gone
         residentCount -= 1
+        closeGaps()
+    }
+
+    private func closeGaps() {
         while head < entries.count, entries[head].isRemoved { head += 1 }
         if head == entries.count {
             entries.removeAll(keepingCapacity: entries.capacity <= 64)

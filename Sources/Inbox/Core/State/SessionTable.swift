@@ -51,7 +51,7 @@ struct Session: ~Copyable {
     var connection: Int32 = -1
     var nextInBucket: Int32 = -1
     var previousInBucket: Int32 = -1
-    /// Holds the queue, extras, pusher and leases.
+    /// Holds the queue, extras and leases.
     var parts: SessionParts?
 
     init(bytes: consuming SessionBytes, tenant: UInt32, bucket: UInt16, kind: Kind) {
@@ -92,14 +92,6 @@ struct Session: ~Copyable {
 
     /// Whether entries can be inserted.
     var hasQueue: Bool { kind == .stored || kind == .group }
-}
-
-/// The location of an attached session's connection, according to the replicated state.
-struct SessionConnection {
-    var address: WorkerAddress
-    var token: UInt64
-    /// The epoch of the connection's node.
-    var epoch: LivenessEpoch
 }
 
 /// All records of the range, with lookup by tenant and client ID and iteration by bucket.

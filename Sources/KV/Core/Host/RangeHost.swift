@@ -277,10 +277,22 @@ package final class RangeHost {
                     isHeldUp = true
                     break
                 }
+                if item.kind == .commands { replica.queries.batches &+= 1 }
                 budget -= process(item, of: replica)
             }
-            propose(replica)
-            requestRead(replica)
+            if isClustered,
+                replica.delaysRound(nodes: nodeRegistry.nodes.count, now: now, wallTime: wallTime)
+            {
+                leasesDue = min(leasesDue, replica.queries.pacer.startsAt)
+                if replica.descriptor.id.store == .dist {
+                    requestRead(replica)
+                } else {
+                    propose(replica)
+                }
+            } else {
+                propose(replica)
+                requestRead(replica)
+            }
             if isHeldUp { splits.isAwaited = true }
             guard isHeldUp ? !replica.reads.isEmpty : replica.hasWork else { continue }
             if isServed, budget <= 0 { last = replica } else { activate(replica) }

@@ -1,0 +1,83 @@
+/// A record's pending route changes, in the order of their numbers.
+///
+/// A lookup by number or by filter does not scan a long list, and a removal leaves a gap, so the
+/// cost of one change does not grow with the others. Owned by a `SessionExtras`, and bounded by
+/// `InboxLimits.intentsMax` plus the session's subscriptions.
+struct IntentList {
+    typealias Intent = SessionExtras.Intent
+
+    /// A list with more slots gets an index by filter.
+    private static var scannedMax: Int { 8 }
+
+    /// Sorted by number. At most half of them are gaps.
+    private var slots: [(number: UInt64, intent: Intent?)] = []
+    /// The ascending numbers of each filter's intents. Either complete or empty.
+    private var numbersByFilter: [[UInt8]: [UInt64]] = [:]
+    private(set) var count = 0
+
+    var isEmpty: Bool { count == 0 }
+
+    /// The intents whose numbers are at least `number`.
+    func all(from number: UInt64 = 0) -> [Intent] {
+        slots[position(of: number)...].compactMap { $0.intent }
+    }
+
+    /// The ascending numbers of the intents that change the route of a filter.
+    func numbers(of filter: [UInt8]) -> [UInt64] {
+        guard numbersByFilter.isEmpty else { return numbersByFilter[filter] ?? [] }
+        return slots.compactMap { $0.intent?.subscription.filter == filter ? $0.number : nil }
+    }
+
+    subscript(number: UInt64) -> Intent? {
+        let at = position(of: number)
+        return at < slots.count && slots[at].number == number ? slots[at].intent : nil
+    }
+
+    /// The intent's number must be above all others.
+    mutating func append(_ intent: Intent) {
+        slots.append((intent.number, intent))
+        count += 1
+        if !numbersByFilter.isEmpty {
+            index(intent)
+        } else if slots.count > Self.scannedMax {
+            for intent in all() { index(intent) }
+        }
+    }
+
+    /// Replaces the intent that has the same number and filter.
+    mutating func update(_ intent: Intent) { slots[position(of: intent.number)].intent = intent }
+
+    mutating func restartTimeouts(at time: UInt64) {
+        for at in slots.indices { slots[at].intent?.emittedAt = time }
+    }
+
+    mutating func remove(_ number: UInt64) -> Intent? {
+        guard let intent = self[number] else { return nil }
+        slots[position(of: number)].intent = nil
+        count -= 1
+        if var numbers = numbersByFilter.removeValue(forKey: intent.subscription.filter) {
+            numbers.removeAll { $0 == number }
+            if !numbers.isEmpty { numbersByFilter[intent.subscription.filter] = numbers }
+        }
+        if isEmpty {
+            self = IntentList()
+        } else if slots.count > 2 * count {
+            slots.removeAll { $0.intent == nil }
+        }
+        return intent
+    }
+
+    private mutating func index(_ intent: Intent) {
+        numbersByFilter[intent.subscription.filter, default: []].append(intent.number)
+    }
+
+    /// The first slot whose number is at least `number`.
+    private func position(of number: UInt64) -> Int {
+        var (low, high) = (0, slots.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if slots[middle].number < number { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}

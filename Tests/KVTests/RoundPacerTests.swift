@@ -1,0 +1,36 @@
+import Base
+import KV
+import Testing
+
+@Suite("Rounds in a large cluster")
+struct RoundPacerTests {
+    /// Offers a request every `gap` milliseconds for a second, unless all `clients` are waiting.
+    private func run(nodes: Int, clients: Int, gap: Int) -> (rounds: Int, longestWait: Int) {
+        var pacer = RoundPacer()
+        var (waiting, rounds, longestWait) = ([Int](), 0, 0)
+        for time in 1_000..<2_000 {
+            if time % gap == 0, waiting.count < clients { waiting.append(time) }
+            let delays = pacer.delays(
+                requests: waiting.count, nodes: nodes, now: .zero + .milliseconds(time),
+                wallTime: WallTime(milliseconds: UInt64(time)))
+            guard !delays, let oldest = waiting.first else { continue }
+            (waiting, rounds, longestWait) = ([], rounds + 1, max(longestWait, time - oldest))
+        }
+        return (rounds, longestWait)
+    }
+
+    @Test("many clients share one round per interval")
+    func shared() {
+        let (rounds, longestWait) = run(nodes: 12, clients: 100, gap: 1)
+        #expect(rounds <= 105 && longestWait <= 10)
+    }
+
+    @Test("nothing waits in a small cluster or a quiet range")
+    func immediate() {
+        #expect(run(nodes: 3, clients: 100, gap: 1).longestWait == 0)
+        #expect(run(nodes: 12, clients: 100, gap: 51).longestWait == 0)
+    }
+
+    @Test("one client that awaits each response is hardly slowed")
+    func sequential() { #expect(run(nodes: 12, clients: 1, gap: 1).rounds >= 900) }
+}
