@@ -9,7 +9,7 @@ enum TypeRules {
     /// The larger types, each with its exact number of stored properties. A number may only fall.
     static let fieldCeilings = [
         "Worker": 65, "RangeReplica": 38, "RangeHost": 36, "InboxMachine": 32, "WorkerShell": 29,
-        "ConsensusMachine": 29, "StoredState": 28, "LoopState": 28,
+        "ConsensusMachine": 29, "LoopState": 28,
         "MembershipMachine": 26, "LinkMachine": 26,
     ]
 

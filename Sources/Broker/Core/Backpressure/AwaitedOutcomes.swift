@@ -13,6 +13,7 @@ struct AwaitedOutcomes {
     private var oldestAtTimer: UInt32?
     var isQueryInFlight = false
 
+    var isUnused: Bool { waiting.isEmpty && !hasTimer && !isQueryInFlight }
     var oldestSerial: UInt32? { waiting.first?.serial }
     var isOldestSequenceUnknown: Bool { waiting.first?.sequence == 0 }
 

@@ -34,9 +34,7 @@ extension Worker {
         }
         // Replays and leases have their own flow control.
         guard isAccepted, task.replay == nil, task.lease == nil else { return isAccepted }
-        let entries =
-            batch.receivers.count + batch.encoder.bytes.count / WorkerLimits.storedBytesPerEntry
-        task.charge = fanOuts.stored.windows.charge(entries, to: task.tenant)
+        task.charge = fanOuts.stored.windows.charge(batch.weight, to: task.tenant)
         if !fanOuts.stored.windows.hasRoom(task.tenant), let reading = input.reading,
             beginYield(sessions[reading])
         {

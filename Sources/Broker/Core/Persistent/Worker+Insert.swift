@@ -141,6 +141,7 @@ extension Worker {
             replayInserted(copy, result.flatMap { $0.count == 1 ? $0[0] : nil })
         }
         guard let result, result.count == task.receivers.count, result.count > 0 else {
+            if let result, batchInserted(task, result) { return }
             if let lease = task.lease { return transferred(lease, nil, task) }
             insertFailed(
                 task,

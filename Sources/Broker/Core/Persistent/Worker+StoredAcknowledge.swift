@@ -177,6 +177,7 @@ extension Worker {
             return
         }
         guard let stored = session.pointee.stored else { return }
+        defer { stored.compact() }
         stored.depthEstimate.finish(finished)
         resumeReplays(session)
         // Responses may arrive out of order, but PUBREL must keep the order of PUBREC

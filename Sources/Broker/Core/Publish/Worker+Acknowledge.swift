@@ -161,7 +161,7 @@ extension Worker {
             }
             resumeReplays(session)
         }
-        if let stored = session.pointee.stored, !stored.waiting.isEmpty {
+        if let stored = session.pointee.stored, stored.hasWaiting {
             sendWaiting(stored, session)
             guard stored.waiting.isEmpty else { return }
         }

@@ -12,7 +12,7 @@ import Policy
 /// | PUBREL | the client's own are released | PUBCOMP |
 ///
 /// The first packet that does not fit is handled individually by `handleAcknowledgement`. So is
-/// every acknowledgement of a persistent session, because its inbox must record each one.
+/// every acknowledgement of a persistent session that has QoS 2 or may concern a shared group.
 extension Worker {
     /// Processes the acknowledgements that begin at `start`. Returns the offset after them, or nil
     /// if the fast path does not apply to this packet.
@@ -28,8 +28,8 @@ extension Worker {
     private func takeAcknowledgements(
         _ type: PacketType, _ start: Int, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
-        guard session.pointee.phase == .live, !session.pointee.windows.isStored,
-            !tenants.isAnyDebugged,
+        guard session.pointee.phase == .live, !tenants.isAnyDebugged,
+            !session.pointee.windows.isStored || type == .puback && !session.pointee.usesGroups,
             !session.pointee.flags.contains(.metersInput), !holdsLeases(session)
         else { return nil }
         let count = bytes.withUnsafeBytes { buffer -> Int in
@@ -94,11 +94,20 @@ extension Worker {
         _ packets: UnsafeRawBufferPointer, _ phase: OutboundWindow.Phase, _ kind: EventKind,
         _ session: SessionHandle
     ) -> Int {
+        let firstStored =
+            session.pointee.windows.isStored
+            ? session.pointee.windows.outbound.sequence(of: UInt16(bigEndian: packetID(packets, 0)))
+            : nil
         let count = session.pointee.windows.advanceOutbound(packets, from: phase, to: .finished)
         guard count > 0 else { return 0 }
         session.pointee.windows.recordFinished(count, now: now)
         events.count(kind, session.pointee.tenant, by: count)
         if let share = session.pointee.cold?.share { endRuns(count, share, session) }
+        if let firstStored {
+            let last = firstStored + UInt64(count - 1)
+            if count > 1 { session.pointee.stored?.finish(firstStored..<last) }
+            acknowledgeStored(last, .puback, session)
+        }
         sendQueued(session)
         return count
     }

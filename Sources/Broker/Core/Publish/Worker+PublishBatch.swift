@@ -35,6 +35,7 @@ extension Worker {
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
             return copyBatch(start, bytes, plan, session)
         }
+        if plan.stored.count == 1 { return storeBatch(start, bytes, plan, session) }
         guard plan.isSingleLocalGroup else { return nil }
         let turn = plan.groups[0].turn
         if let end = shareBatch(start, bytes, plan, session) { return end }

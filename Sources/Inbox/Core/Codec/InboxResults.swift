@@ -210,7 +210,7 @@ package struct CompleteIntentsResult: Equatable, Sendable {
 /// the value is valid only as long as the result's bytes are.
 package struct InsertResult {
     /// One `InsertOutcome` per byte.
-    private let raw: UnsafeRawBufferPointer
+    private var raw: UnsafeRawBufferPointer
     /// The receivers whose oldest entries were dropped to make room, as receiver index and entry
     /// count.
     package private(set) var droppedOldest: [Dropped] = []
@@ -243,6 +243,17 @@ package struct InsertResult {
 
     /// The number of receivers.
     package var count: Int { raw.count }
+
+    package var isAllStored: Bool { raw.allSatisfy { $0 == InsertOutcome.stored.rawValue } }
+
+    /// The result that a command with only this receiver would have had.
+    package func result(of receiver: Int) -> InsertResult {
+        var single = self
+        single.raw = UnsafeRawBufferPointer(rebasing: raw[receiver...receiver])
+        single.droppedOldest = droppedOldest.filter { $0.receiver == receiver }
+            .map { Dropped(receiver: 0, count: $0.count) }
+        return single
+    }
 
     package subscript(receiver: Int) -> InsertOutcome {
         InsertOutcome(rawValue: raw[receiver]) ?? .rejected

@@ -59,7 +59,6 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.ownerEpoch = command.ownerEpoch.rawValue
-        sessions[index].pointee.pusher = nil
         putMetaOrRemove(index, output)
     }
 
@@ -77,7 +76,6 @@ extension InboxMachine {
         session.pointee.expirySeconds = command.expirySeconds
         session.pointee.expiresAt = 0
         session.pointee.limits = command.limits
-        session.pointee.pusher = nil
         session.pointee.queue?.congestionLevel = 0
         setAttached(
             index,
@@ -163,7 +161,6 @@ extension InboxMachine {
         let session = sessions[index]
         let isStored = session.pointee.kind == .stored
         setAttached(index, nil)
-        session.pointee.pusher = nil
         if isStored { recordSent(index, through: sentThrough) }
         let will = settleWillAtDetach(index, reason, position, output)
         let hasEnded = !isStored || session.pointee.expirySeconds == 0
@@ -210,7 +207,6 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.expiresAt = 0
-        sessions[index].pointee.pusher = nil
     }
 
     private func removeInboundAndSources(_ index: Int32, _ output: MachineOutput) {

@@ -315,7 +315,7 @@ extension InboxMachine {
     func emitWork(_ index: Int32, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras else { return }
         // The rows do not store when a carrier started, so restart the timeouts now.
-        for at in extras.intents.indices { extras.intents[at].emittedAt = time.milliseconds }
+        extras.intents.restartTimeouts(at: time.milliseconds)
         emitIntents(index, from: 0, output)
         pumpOutboxAgain(index, extras, output)
     }

@@ -124,8 +124,8 @@ extension InboxMachine {
     private func sentThrough(_ record: Int32) -> UInt64 {
         let session = sessions[record]
         guard session.pointee.connection >= 0 else { return session.pointee.sentThrough }
-        guard let pusher = session.pointee.pusher else { return session.pointee.nextSequence - 1 }
-        return max(session.pointee.sentThrough, pusher.nextSequence - 1)
+        guard let pusher = pusher(of: record) else { return session.pointee.nextSequence - 1 }
+        return max(session.pointee.sentThrough, pusher.pointee.nextSequence - 1)
     }
 
     private func wait(

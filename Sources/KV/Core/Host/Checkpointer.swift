@@ -352,10 +352,7 @@ struct Checkpointer: ~Copyable {
     ) -> (state: AppliedState, machine: any RangeMachine, hasMoved: Bool)? {
         guard let next = replacements.first, let state = next.state, let machine = next.machine
         else { return nil }
-        rows.forEach { key, value in
-            machine.load(key: key.extracting(1..<key.byteCount), value: value)
-        }
-        if let start = rows.next {
+        if let start = machine.load(rows, before: state.storedBounds.end) {
             storePort?.load(KeyBounds(start: start, end: state.storedBounds.end))
             return nil
         }

@@ -41,9 +41,13 @@ extension RangeHost {
     func runPeriodicTasks() {
         guard leasesDue <= now else { return }
         leasesDue = .distantFuture
+        for replica in replicas {
+            let startsAt = replica.queries.pacer.startsAt
+            if startsAt <= now { activate(replica) } else { leasesDue = min(leasesDue, startsAt) }
+        }
         for replica in replicas where replica.ownerResync != nil {
             advanceOwnerResync(replica)
-            if replica.ownerResync != nil { leasesDue = now + RangeLimits.ownerResyncRepeat }
+            if replica.ownerResync != nil { leasesDue = min(leasesDue, now + RangeLimits.ownerResyncRepeat) }
         }
         for replica in replicas where usesReadLeases(replica) {
             fenceStalledNodes(replica)

@@ -165,12 +165,12 @@ package final class NodeStore: RangeSource, Sendable {
             start: [store] + applied.descriptor.bounds.start,
             end: applied.descriptor.bounds.end.map { [store] + $0 } ?? [store + 1])
         do throws(StoreError) {
+            // A scan may run into rows that the machine skips, so scans start small after each skip.
+            var size = 32 << 10
             while true {
-                let rows = try state.scan(bounds, ScanLimits(bytesMax: 4 << 20, rowsMax: 65_536))
-                rows.forEach { key, value in
-                    machine.load(key: key.extracting(1..<key.byteCount), value: value)
-                }
-                guard let next = rows.next else { return }
+                let rows = try state.scan(bounds, ScanLimits(bytesMax: size, rowsMax: 65_536))
+                guard let next = machine.load(rows, before: bounds.end) else { return }
+                size = next == rows.next ? min(2 * size, 1 << 20) : 32 << 10
                 bounds.start = next
             }
         } catch {
