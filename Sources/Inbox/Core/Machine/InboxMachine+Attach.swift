@@ -65,7 +65,6 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.ownerEpoch = command.ownerEpoch.rawValue
-        sessions[index].pointee.pusher = nil
         putMetaOrRemove(index, output)
     }
 
@@ -83,7 +82,6 @@ extension InboxMachine {
         session.pointee.expirySeconds = command.expirySeconds
         session.pointee.expiresAt = 0
         session.pointee.limits = command.limits
-        session.pointee.pusher = nil
         session.pointee.queue?.congestionLevel = 0
         setAttached(
             index,
@@ -177,7 +175,6 @@ extension InboxMachine {
         let session = sessions[index]
         let isStored = session.pointee.kind == .stored
         setAttached(index, nil)
-        session.pointee.pusher = nil
         reportDropped(
             index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch), output
         )
@@ -227,7 +224,6 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.expiresAt = 0
-        sessions[index].pointee.pusher = nil
     }
 
     private func removeInboundAndSources(_ index: Int32, _ output: MachineOutput) {
