@@ -1,0 +1,20 @@
+/// The options under `sinks`. The sinks themselves are replicated records.
+package struct SinkConfiguration: Equatable, Sendable {
+    package var secretsDirectory = "/etc/apus/secrets"
+    package var kafkaLibrary = ""
+    package var postgresLibrary = ""
+
+    package init() {}
+
+    static let rows: [OptionRow<Configuration>] = [
+        .text(
+            "sinks.secretsDirectory", \.sinks.secretsDirectory, "a path", .restart,
+            "The only folder from which sinks and sources read passwords, keys and certificates."),
+        .text(
+            "sinks.kafkaLibrary", \.sinks.kafkaLibrary, "a path", .restart,
+            "The librdkafka to load. If unset, the system's is used."),
+        .text(
+            "sinks.postgresLibrary", \.sinks.postgresLibrary, "a path", .restart,
+            "The libpq to load. If unset, the system's is used."),
+    ]
+}

@@ -1,0 +1,27 @@
+import Policy
+import Sinks
+
+/// One revision of a sink or source, ready to run.
+struct ConnectorAssignment: Sendable {
+    let record: StoredConnector
+    let revision: UInt64
+    let definition: ConnectorDefinition
+    /// For a source, the sinks whose messages it would bring back.
+    let pairedSinks: [LoopGuard]
+
+    init(_ stored: Versioned<StoredConnector>, in configuration: StoredConfiguration)
+        throws(SinkError)
+    {
+        let definition = try ConnectorDefinition(stored.record)
+        var paired: [LoopGuard] = []
+        if let source = definition.source {
+            for other in configuration.connectors.map(\.record)
+            where other.role == .sink && other.tenant == source.tenant {
+                guard let sink = try? ConnectorDefinition(other).sink else { continue }
+                if source.returnsMessages(of: sink) { paired.append(LoopGuard(other)) }
+            }
+        }
+        (record, revision) = (stored.record, stored.revision)
+        (self.definition, pairedSinks) = (definition, paired)
+    }
+}

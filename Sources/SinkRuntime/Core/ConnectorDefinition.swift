@@ -1,0 +1,93 @@
+import Inbox
+import MQTT
+import Policy
+import Sinks
+
+/// The definition of a sink or a source, and what follows from it for the queues.
+///
+/// A source has one queue without filters. It stays empty, and only decides who owns the source.
+package enum ConnectorDefinition: Sendable {
+    case sink(SinkDefinition)
+    case source(SourceDefinition)
+
+    package init(_ role: StoredConnector.Role, name: String, json: [UInt8]) throws(SinkError) {
+        do throws(DefinitionError) {
+            switch role {
+            case .sink: self = .sink(try SinkDefinition(name: name, json: json))
+            case .source: self = .source(try SourceDefinition(name: name, json: json))
+            }
+        } catch {
+            throw SinkError(.definitionInvalid, error.description)
+        }
+    }
+
+    package init(_ record: StoredConnector) throws(SinkError) {
+        try self.init(record.role, name: record.name, json: record.definition)
+    }
+
+    package var sink: SinkDefinition? { if case .sink(let sink) = self { sink } else { nil } }
+    var source: SourceDefinition? { if case .source(let source) = self { source } else { nil } }
+
+    /// The protocol, the other system without secrets, and the topics that are read.
+    package var outline: (kind: String, summary: String, topics: [String]) {
+        switch self {
+        case .sink(let sink): (sink.destination.kind, sink.destination.summary, sink.topics)
+        case .source(let source): (source.origin.kind, source.origin.summary, source.topics)
+        }
+    }
+
+    /// A new record with this definition.
+    package func record(number: UInt64) -> StoredConnector {
+        switch self {
+        case .sink(let sink):
+            StoredConnector(
+                .sink, name: sink.name, tenant: sink.tenant, number: number,
+                partitions: sink.partitions, definition: sink.json)
+        case .source(let source):
+            StoredConnector(
+                .source, name: source.name, tenant: source.tenant, number: number, partitions: 1,
+                definition: source.json)
+        }
+    }
+
+    /// The limits of each partition.
+    package var queueLimits: QueueLimits {
+        guard let sink else { return QueueLimits(bytes: 0, .refuse) }
+        let standard = sink.whenFull == .dropOldest ? SinkLimits.droppingQueueBytes : 0
+        return QueueLimits(bytes: (sink.queueBytes ?? standard) / sink.partitions, sink.whenFull)
+    }
+
+    var deadLetterLimits: QueueLimits {
+        let limit = sink?.deadLetters ?? source?.deadLetters
+        return QueueLimits(
+            bytes: limit?.queueBytes ?? SinkLimits.deadLetterBytes, limit?.whenFull ?? .refuse)
+    }
+
+    package var subscriptions: [StoredSubscription] {
+        guard let sink else { return [] }
+        return sink.topics.map { StoredSubscription(sinkFilter: $0, sink.whenFull) }
+    }
+
+    /// Why this and another definition cannot both exist, or nil if they can.
+    func conflict(with other: ConnectorDefinition) -> DefinitionError? {
+        guard let sink = sink ?? other.sink, let source = source ?? other.source else { return nil }
+        return sink.conflict(with: source)
+    }
+}
+
+extension QueueLimits {
+    /// The limits of a sink's queue. 0 bytes means that only the node's budget applies.
+    init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
+        self.init(
+            messagesMax: 0, bytesMax: UInt64(bytes),
+            policy: whenFull == .refuse ? .backpressure : .dropOldest)
+    }
+}
+
+extension StoredSubscription {
+    /// The QoS tells the publisher's worker whether the full queue holds publishers.
+    init(sinkFilter filter: String, _ whenFull: SinkDefinition.WhenFull) {
+        let qos: QoS = whenFull == .refuse ? .atLeastOnce : .atMostOnce
+        self.init(filter: Array(filter.utf8), options: qos.rawValue)
+    }
+}

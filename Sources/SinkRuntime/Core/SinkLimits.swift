@@ -1,0 +1,43 @@
+/// The fixed limits and intervals of sinks and sources.
+package enum SinkLimits {
+    /// The partitions of all sinks and sources together. Each has a thread on its owner.
+    package static let partitionsMax = 1_024
+    /// The bytes of messages that the partitions on one node read ahead. They get equal shares.
+    static let nodeCreditBytes = 256 << 20
+    /// A partition reads this many batches ahead, and at least the following amounts.
+    static let creditBatches = 4
+    static let creditMessagesMin = 8_192
+    static let creditBytesMin = 2 << 20
+    /// The default size of a sink that drops its oldest messages, and that of the dead letters.
+    static let droppingQueueBytes = 1 << 30
+    static let deadLetterBytes = 64 << 20
+    /// The messages and bytes of one insert, and those that a source has in flight.
+    static let writeMessages = 512
+    static let writeBytes = 1 << 20
+    /// The retained messages that are read at once.
+    static let retainedPage = 64
+    /// A message that has passed this many sinks is in a loop.
+    static let hopsMax = 8
+
+    static let retryDelayMin = Duration.milliseconds(250)
+    static let retryDelayMax = Duration.seconds(30)
+    /// The longest pause that a destination can ask for.
+    static let retryAfterMax = Duration.seconds(600)
+    /// How often a node checks who owns each partition, and an idle connector its connection.
+    static let reviewInterval = Duration.seconds(1)
+    /// How soon a review that has failed is repeated.
+    static let reviewRetry = Duration.milliseconds(200)
+    /// How long each node in the ranking waits for the one before it to attach.
+    package static let takeoverStep = Duration.seconds(2)
+    /// How long a partition that is told to stop may wait for its destination's confirmation.
+    package static let stopTime = Duration.seconds(4)
+    /// An owner stops if the queue's range has not confirmed it for this long.
+    static let unconfirmedOwnerTime = Duration.seconds(10)
+    /// After this long without entries, a reader checks whether the leader has lost its credit.
+    static let silenceTime = Duration.milliseconds(500)
+    /// The timeout of a request to a range, and that of an operator's whole request.
+    static let requestTime = Duration.seconds(3)
+    static let operationTime = Duration.seconds(10)
+    /// The longest wait between two checks for cancellation.
+    static let waitSlice = Duration.milliseconds(100)
+}

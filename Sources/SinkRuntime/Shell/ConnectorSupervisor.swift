@@ -1,0 +1,130 @@
+import Base
+import Broker
+import EventLoops
+import Inbox
+import Policy
+
+/// Looks after one sink or source on this node, from its creation until its queues are gone.
+///
+/// Every node has one, on a thread of its own, so a range without a quorum delays only the sinks
+/// that have a queue in it. It never waits for a destination.
+final class ConnectorSupervisor {
+    /// The first revision that this node has seen. Name, number and partitions never change.
+    private let record: StoredConnector
+    private let environment: SinkEnvironment
+    private let wakeup: Wakeup
+    private let channel: NodeChannel
+    private let partitions: [PartitionOwnership]
+    private let metrics: SinkMetrics
+    /// The parsed record, and the revision of all sinks and sources that it was made from.
+    private var parsed: (assignment: ConnectorAssignment, revision: UInt64)?
+    private var replay: RetainedReplay?
+
+    /// `wakeup` must be signalled when the records change or the node stops.
+    init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: Wakeup)
+        throws(SinkError)
+    {
+        let channel = try NodeChannel(environment.gateway)
+        (self.record, self.environment) = (record, environment)
+        (self.wakeup, self.channel) = (wakeup, channel)
+        partitions = (0..<record.partitions).map {
+            PartitionOwnership(record, number: $0, channel, environment, supervisor: wakeup)
+        }
+        metrics = SinkMetrics(record, in: environment.gateway.serviceMetrics)
+    }
+
+    func run() {
+        defer { metrics.unregister() }
+        while true {
+            let seen = wakeup.count
+            guard !channel.isClosed, !environment.gateway.connectors.isDraining else {
+                return stopPartitions(within: SinkLimits.stopTime)
+            }
+            var pause = SinkLimits.reviewRetry
+            do {
+                guard let assignment = try currentAssignment() else { return try remove() }
+                pause = try review(assignment)
+            } catch {
+                // The status shows that a partition has no owner, or that its range is silent.
+            }
+            wakeup.wait(after: seen, until: EventLoop.clock + pause)
+        }
+    }
+
+    /// Returns nil if the record is deleted.
+    private func currentAssignment() throws(SinkError) -> ConnectorAssignment? {
+        var configuration = channel.configuration.snapshot
+        if let parsed, parsed.revision == configuration.revision(of: .connector) {
+            return parsed.assignment
+        }
+        // A replica that is being rebuilt lacks records, and that must not delete a backlog.
+        if find(in: configuration) == nil { configuration = try channel.currentConfiguration() }
+        guard let stored = find(in: configuration), !stored.record.isDeleted else { return nil }
+        let assignment = try ConnectorAssignment(stored, in: configuration)
+        parsed = (assignment, configuration.revision(of: .connector))
+        return assignment
+    }
+
+    private func find(in configuration: StoredConfiguration) -> Versioned<StoredConnector>? {
+        configuration.connector(record.role, record.name)
+            .flatMap { $0.record.number == record.number ? $0 : nil }
+    }
+
+    /// Returns the time until the next review.
+    private func review(_ assignment: ConnectorAssignment) throws(SinkError) -> Duration {
+        let live = try channel.nodes().filter { $0.state != .down }
+        let serving = live.filter { $0.state == .up && !$0.isDrained }
+        let candidates = (serving.isEmpty ? live : serving).map(\.node)
+        let isOwned = partitions.map { $0.run != nil }
+        let names = record.queues + (isOwned[0] ? [record.deadLetterQueue] : [])
+        let queues = QueueState.read(names, channel) { $0 < isOwned.count && isOwned[$0] }
+        var pause = SinkLimits.reviewInterval
+        for (partition, queue) in zip(partitions, queues) {
+            do { try partition.review(assignment, queue.summary, candidates) } catch {
+                pause = SinkLimits.reviewRetry
+            }
+        }
+        measure(queues, isPaused: assignment.record.isPaused)
+        guard assignment.record.awaitsRetained, partitions[0].run != nil else { return pause }
+        if replay?.revision != assignment.revision { replay = RetainedReplay(assignment, channel) }
+        try replay?.advance(until: EventLoop.clock + SinkLimits.reviewInterval)
+        return .zero
+    }
+
+    private func measure(_ queues: [QueueState], isPaused: Bool) {
+        var values = SinkMetrics.Values()
+        let now = environment.node.wallTime()
+        for (partition, queue) in zip(partitions, queues) where partition.run != nil {
+            values.owned += 1
+            if partition.monitor.report.isFailing, !isPaused { values.failing += 1 }
+            values.backlog += queue.messages
+            values.backlogBytes += queue.bytes
+            values.ageSeconds = max(values.ageSeconds, queue.ageSeconds(at: now))
+        }
+        values.deadLetters = queues.dropFirst(partitions.count).first?.messages ?? 0
+        let all = partitions.map(\.monitor.report.counts).reduce(SinkCounts(), +)
+        values.messages = [all.delivered, all.retried, all.deadLettered, all.filtered, all.dropped]
+        metrics.set(values)
+    }
+
+    private func stopPartitions(within span: Duration) {
+        while true {
+            let seen = wakeup.count
+            for partition in partitions {
+                partition.stop(within: channel.isClosed ? .zero : span)
+                partition.collect(detaching: true)
+            }
+            guard partitions.contains(where: { $0.run != nil }) else { return }
+            wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.waitSlice)
+        }
+    }
+
+    /// Also runs after the API has removed the queues, because this node may have created one
+    /// again before it learned of the deletion.
+    private func remove() throws(SinkError) {
+        stopPartitions(within: .zero)
+        try SinkQueue.remove(record.queues + [record.deadLetterQueue], channel)
+        guard let tombstone = find(in: channel.configuration.snapshot) else { return }
+        _ = try channel.change([.delete(record.key, if: .revision(tombstone.revision))])
+    }
+}

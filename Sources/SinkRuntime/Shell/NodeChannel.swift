@@ -1,0 +1,164 @@
+import Base
+import Broker
+import EventLoops
+import Policy
+
+/// One thread's connection to a worker of this node: requests in order, their responses, and the
+/// entries of the one queue that it is attached to.
+///
+/// One thread uses it at a time, and any thread may cancel it. That thread bounds its requests.
+final class NodeChannel: Sendable {
+    private struct Mail {
+        var lastNumber: UInt32 = 0
+        /// The responses that are expected. Each is empty until it arrives.
+        var responses: [UInt32: [UInt8]] = [:]
+        var pushes: [[UInt8]] = []
+    }
+
+    let address: WorkerAddress
+    let configuration: ConfigurationStore
+    /// Signalled for everything that arrives.
+    let wakeup: Wakeup
+    let cancellation = Cancellation()
+    private let gateway: ConnectorGateway
+    private let id: UInt32
+    private let mail: Guarded<Mail>
+
+    init(_ node: AdminGateway) throws(SinkError) {
+        let (mail, wakeup) = (Guarded(Mail()), Wakeup())
+        let opened = node.connectors.open { number, bytes in
+            let isExpected = mail.withLock { mail in
+                if number == 0 {
+                    mail.pushes.append(bytes)
+                    return true
+                }
+                guard mail.responses[number] != nil else { return false }
+                mail.responses[number] = bytes
+                return true
+            }
+            if isExpected { wakeup.signal() }
+        }
+        guard let opened else { throw SinkError(.refused(.stopped)) }
+        (id, address) = (opened.0, opened.1)
+        (gateway, configuration) = (node.connectors, node.configuration)
+        (self.mail, self.wakeup) = (mail, wakeup)
+    }
+
+    deinit { gateway.close(id) }
+
+    /// The connection token with which this channel attaches to a queue.
+    var token: UInt64 { ConnectorTicket.make(channel: id, number: 0) }
+
+    /// Whether the channel was cancelled, or the node has stopped. Waiting then ends.
+    var isClosed: Bool { cancellation.isCancelled || !gateway.isConnected }
+
+    func cancel() {
+        cancellation.cancel()
+        wakeup.signal()
+    }
+
+    func takePushes() -> [[UInt8]] { mail.withLock { exchange(&$0.pushes, with: []) } }
+
+    // MARK: Requests
+
+    /// Sends a request, to another node if `target` is on one. Returns the number of its response,
+    /// which must be taken if it is expected.
+    @discardableResult
+    func send(_ request: NodeRequest, to target: WorkerAddress? = nil, isExpected: Bool = true)
+        -> UInt32
+    {
+        let number = mail.withLock { mail in
+            mail.lastNumber = max(mail.lastNumber &+ 1, 1)
+            if isExpected { mail.responses[mail.lastNumber] = [] }
+            return mail.lastNumber
+        }
+        let envelope = request.envelope(
+            ticket: ConnectorTicket.make(channel: id, number: number),
+            to: target.flatMap { $0.node == address.node ? nil : $0 } ?? address)
+        if let failure = gateway.post(envelope, on: id), isExpected {
+            mail.withLock { $0.responses[number] = AdminResponse.refused(failure).encoded }
+            wakeup.signal()
+        }
+        return number
+    }
+
+    /// Returns the response if it has arrived.
+    func take(_ number: UInt32) -> AdminResponse? {
+        let bytes = mail.withLock { mail in
+            mail.responses[number]?.isEmpty == false
+                ? mail.responses.removeValue(forKey: number) : nil
+        }
+        return bytes.map { AdminResponse.decode($0) ?? .refused(.malformed) }
+    }
+
+    /// Waits for a response, which is `unknown` after the deadline.
+    func wait(for number: UInt32, until deadline: Instant) -> AdminResponse {
+        while true {
+            let (seen, now) = (wakeup.count, EventLoop.clock)
+            if let response = take(number) { return response }
+            guard now < deadline, !isClosed else {
+                mail.withLock { $0.responses[number] = nil }
+                return .refused(isClosed ? .stopped : .unknown)
+            }
+            wakeup.wait(after: seen, until: min(deadline, now + SinkLimits.waitSlice))
+        }
+    }
+
+    /// Waits for several responses, with one timeout for all.
+    func wait(for numbers: [UInt32?]) -> [AdminResponse?] {
+        let deadline = EventLoop.clock + SinkLimits.requestTime
+        return numbers.map { $0.map { wait(for: $0, until: deadline) } }
+    }
+
+    func ask(_ request: NodeRequest, within span: Duration = SinkLimits.requestTime)
+        -> AdminResponse
+    {
+        wait(for: send(request), until: EventLoop.clock + span)
+    }
+
+    // MARK: The cluster
+
+    func nodes() throws(SinkError) -> [AdminNode] {
+        let response = ask(.nodes)
+        guard case .nodes(let nodes) = response else { throw SinkError(response) }
+        return nodes
+    }
+
+    /// Applies a batch, and waits until this node's configuration includes it. Returns the
+    /// revision, or nil if a condition does not hold.
+    func change(_ batch: [StoredChange]) throws(SinkError) -> UInt64? {
+        let response = ask(.changeConfiguration(batch), within: SinkLimits.requestTime * 2)
+        let unknown = SinkError(
+            .unknown, "the system range did not respond in time; the change may still be applied")
+        guard case .configurationChanged(let outcome) = response else {
+            throw response == .refused(.unknown) && !batch.isEmpty ? unknown : SinkError(response)
+        }
+        switch outcome {
+        case .conflict: return nil
+        case .full:
+            let most = StoredLimits.countMax(of: .connector)
+            throw SinkError(.quotaExceeded, "there are \(most) sinks and sources; delete some")
+        case .applied(let revision, _):
+            let deadline = EventLoop.clock + SinkLimits.requestTime
+            while configuration.snapshot.revision < revision {
+                guard EventLoop.clock < deadline, !isClosed else { throw unknown }
+                ThreadPause.wait(for: .milliseconds(2))
+            }
+            return revision
+        }
+    }
+
+    /// The configuration with every change that was made on any node before this call.
+    func currentConfiguration() throws(SinkError) -> StoredConfiguration {
+        let revision = try change([])
+        let snapshot = configuration.snapshot
+        // A replica that is being rebuilt starts again from an older revision.
+        guard let revision, snapshot.revision >= revision else { throw SinkError(.refused(.busy)) }
+        return snapshot
+    }
+}
+
+extension AdminResponse {
+    /// The result of a `ConnectorRequest`, or nil if it has failed.
+    var bytes: [UInt8]? { if case .bytes(let bytes) = self { bytes } else { nil } }
+}

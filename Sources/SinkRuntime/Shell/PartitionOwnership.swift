@@ -1,0 +1,109 @@
+import Base
+import Broker
+import EventLoops
+import Inbox
+import KV
+import Policy
+import Sinks
+
+/// This node's part in one partition: it attaches when `OwnerElection` says so, makes the queue
+/// match the record, and starts and stops the partition's thread. Confined to the supervisor.
+///
+/// ```
+///   attach -> confirm that the record is current -> set filters and limits -> let the thread work
+/// ```
+/// That order keeps a node with an old record from doing harm. A later owner fences its changes,
+/// and a deletion that it has not seen comes after its attach, and so removes the queue.
+final class PartitionOwnership {
+    let monitor: PartitionMonitor
+    private(set) var run: PartitionRun?
+    private let number: Int
+    private let queue: SinkQueue
+    private let environment: SinkEnvironment
+    private let supervisor: Wakeup
+    private var election: OwnerElection
+    /// When the queue's range last named this node as the owner.
+    private var confirmedAt = Instant.zero
+
+    init(
+        _ record: StoredConnector, number: Int, _ channel: NodeChannel,
+        _ environment: SinkEnvironment, supervisor: Wakeup
+    ) {
+        queue = SinkQueue(record.queues[number], channel)
+        election = OwnerElection(queue: queue.name.clientID, node: channel.address.node)
+        monitor = PartitionMonitor(record, partition: number, environment)
+        (self.number, self.environment, self.supervisor) = (number, environment, supervisor)
+    }
+
+    /// `summary` is the state of the queue, or nil if its range did not respond.
+    func review(_ assignment: ConnectorAssignment, _ summary: SessionSummary?, _ candidates: [NodeID])
+        throws(SinkError)
+    {
+        let now = EventLoop.clock
+        let isCandidate = candidates.contains(queue.channel.address.node)
+        if let run {
+            let isOwner = summary.map { $0.isAttached && $0.ownerEpoch == run.epoch }
+            if isOwner == true { confirmedAt = now }
+            if isOwner == false || now - confirmedAt > SinkLimits.unconfirmedOwnerTime {
+                stop(within: .zero)
+            } else if !isCandidate || run.record.definition != assignment.record.definition {
+                stop(within: SinkLimits.stopTime)
+            }
+            collect(detaching: !isCandidate)
+        }
+        guard let summary else { throw SinkError(.refused(.unavailable)) }
+        if run == nil { try attachIfDue(assignment, summary, candidates) }
+        if let run, !run.channel.isClosed { try apply(assignment, to: run) }
+    }
+
+    /// Tells the thread to stop. Later calls cancel it once the time is over.
+    func stop(within span: Duration) {
+        guard let run else { return }
+        let now = EventLoop.clock
+        let deadline = min(run.orders.stopBy ?? .distantFuture, now + span)
+        run.order { $0.stopBy = deadline }
+        if now >= deadline { run.channel.cancel() }
+    }
+
+    /// Forgets a thread that has ended. Without `detaching`, this node stays the owner.
+    func collect(detaching: Bool) {
+        guard let run else { return }
+        if run.orders.stopBy != nil { stop(within: SinkLimits.stopTime) }
+        guard run.ended.hasOpened else { return }
+        if detaching { queue.detach(run.epoch) }
+        self.run = nil
+        monitor.setOwner(false)
+    }
+
+    private func attachIfDue(
+        _ assignment: ConnectorAssignment, _ summary: SessionSummary, _ candidates: [NodeID]
+    ) throws(SinkError) {
+        let isAble = { [environment, number, queue] in
+            let connector = try? environment.makeConnector(
+                assignment.record, assignment.definition, partition: number, queue.channel)
+            connector?.close()
+            return connector != nil
+        }
+        let owner = summary.owner.map { ($0.node, summary.principal != SinkQueue.unableUser) }
+        guard election.shouldAttach(owner, among: candidates, now: EventLoop.clock, isAble: isAble)
+        else { return }
+        let own = SinkQueue(queue.name, try NodeChannel(environment.gateway))
+        let attachment = try own.attach(
+            after: summary, limits: assignment.definition.queueLimits, isAble: isAble())
+        let run = PartitionRun(assignment, partition: number, own, attachment, monitor, environment)
+        (self.run, confirmedAt) = (run, EventLoop.clock)
+        monitor.setOwner(true)
+        PartitionThread.start(run, supervisor: supervisor)
+    }
+
+    private func apply(_ assignment: ConnectorAssignment, to run: PartitionRun) throws(SinkError) {
+        let (record, definition) = (assignment.record, assignment.definition)
+        run.order { $0.pairedSinks = assignment.pairedSinks }
+        guard monitor.report.revision != assignment.revision else { return }
+        let current = try queue.channel.currentConfiguration().connector(record.role, record.name)
+        guard current?.revision == assignment.revision else { throw .lost }
+        run.order { $0.isPaused = record.isPaused }
+        try queue.configure(definition.subscriptions, definition.queueLimits, as: run.epoch)
+        monitor.setRevision(assignment.revision)
+    }
+}

@@ -1,0 +1,74 @@
+import Base
+import Broker
+import KV
+import Policy
+import Sinks
+
+/// One period in which this node runs a partition, with one definition and one owner epoch. The
+/// supervisor and the partition's thread share it.
+final class PartitionRun: Sendable {
+    /// What the supervisor tells the partition's thread.
+    struct Orders: Equatable {
+        var isPaused = true
+        /// If set, the thread starts nothing new, and is cancelled at this time.
+        var stopBy: Instant?
+        /// For a source, the sinks whose messages it would bring back.
+        var pairedSinks: [LoopGuard] = []
+    }
+
+    let record: StoredConnector
+    let definition: ConnectorDefinition
+    let partition: Int
+    let epoch: OwnerEpoch
+    let incarnation: UInt64
+    /// Its channel is attached to it, and belongs to the partition's thread.
+    let queue: SinkQueue
+    let monitor: PartitionMonitor
+    let environment: SinkEnvironment
+    let ended = Latch()
+    private let state = Guarded(Orders())
+
+    init(
+        _ assignment: ConnectorAssignment, partition: Int, _ queue: SinkQueue,
+        _ attachment: (epoch: OwnerEpoch, incarnation: UInt64), _ monitor: PartitionMonitor,
+        _ environment: SinkEnvironment
+    ) {
+        (record, definition) = (assignment.record, assignment.definition)
+        (epoch, incarnation) = (attachment.epoch, attachment.incarnation)
+        (self.partition, self.queue) = (partition, queue)
+        (self.monitor, self.environment) = (monitor, environment)
+    }
+
+    var channel: NodeChannel { queue.channel }
+    var orders: Orders { state.withLock { $0 } }
+
+    func order(_ change: (inout Orders) -> Void) {
+        let hasChanged = state.withLock { orders in
+            let old = orders
+            change(&orders)
+            return orders != old
+        }
+        if hasChanged { channel.wakeup.signal() }
+    }
+
+    /// Reports what has happened to messages.
+    func account(_ counts: SinkCounts) {
+        guard counts != SinkCounts() else { return }
+        monitor.add(counts)
+        queue.countDropped(counts.expired, .expired, "the message expired before it was sent")
+        queue.countDropped(counts.looped, .noLocal, "apus-via shows that the message would loop")
+        queue.countDropped(counts.shed, .slowConsumer, "QoS 0 arrived faster than it was published")
+    }
+
+    /// Stores dead letters, and returns the arguments of `SinkMachine.stored`.
+    func store(_ letters: [SinkMessage]) -> (isStored: [Bool], failure: ConnectorFailure?) {
+        do {
+            let isStored = try SinkQueue(record.deadLetterQueue, channel)
+                .append(letters, creatingWith: definition.deadLetterLimits)
+            let full = "the dead letters are full; purge them, or raise deadLetters.queueBytes"
+            return (isStored, isStored.contains(false) ? .init(.configuration, full) : nil)
+        } catch {
+            return ([], ConnectorFailure(.temporary, "cannot store a dead letter: \(error)"))
+        }
+    }
+}

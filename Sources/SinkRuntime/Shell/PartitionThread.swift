@@ -1,0 +1,110 @@
+import Base
+import EventLoops
+import Sinks
+
+/// The thread of one running partition. It owns the connector, and drives it in both directions.
+struct PartitionThread {
+    private let run: PartitionRun
+    private let connector: any Connector
+    private var delivery: SinkDelivery?
+    private var intake: SourceIntake?
+    /// For failures of `Connector.maintain`.
+    private var upkeep = Backoff(seed: SecureRandom.uint64())
+    private var maintainedAt = Instant.zero
+
+    /// Opens `run.ended` and signals the supervisor when the thread has ended or cannot start.
+    static func start(_ run: PartitionRun, supervisor: Wakeup) {
+        run.environment.countRunning(1)
+        let end: @Sendable () -> Void = {
+            run.environment.countRunning(-1)
+            run.ended.open()
+        }
+        let hasStarted = DetachedThread.start(name: "apus-sink") {
+            if let connector = makeConnector(run) {
+                var thread = PartitionThread(run, connector)
+                // After a takeover, the new owner repeats what is not acknowledged.
+                try? thread.work()
+                connector.close()
+            }
+            end()
+            supervisor.signal()
+        }
+        guard !hasStarted else { return }
+        run.monitor.setFailure(ConnectorFailure(.temporary, "the node cannot start a thread"))
+        end()
+    }
+
+    /// Retries until the library and the secrets are there. Returns nil if the run ends first.
+    private static func makeConnector(_ run: PartitionRun) -> (any Connector)? {
+        while true {
+            let seen = run.channel.wakeup.count
+            guard run.orders.stopBy == nil, !run.channel.isClosed else { return nil }
+            do {
+                return try run.environment.makeConnector(
+                    run.record, run.definition, partition: run.partition, run.channel)
+            } catch {
+                run.monitor.setFailure(error)
+            }
+            run.channel.wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.reviewInterval)
+        }
+    }
+
+    private init(_ run: PartitionRun, _ connector: any Connector) {
+        self.run = run
+        self.connector = connector
+        if let sink = run.definition.sink, let sender = connector as? any SinkConnector {
+            delivery = SinkDelivery(run, sink, sender)
+        }
+        if run.definition.sink?.isTwoWay != false, let source = connector as? any SourceConnector {
+            intake = SourceIntake(run, source)
+        }
+    }
+
+    private mutating func work() throws(SinkError) {
+        let wakeup = run.channel.wakeup
+        var reported: ConnectorFailure??
+        while !run.channel.isClosed {
+            let (seen, orders) = (wakeup.count, run.orders)
+            if orders.stopBy != nil, intake?.isBusy != true { break }
+            // Resuming then retries at once.
+            if orders.isPaused { retryNow() }
+            var deadline = maintain()
+            if let delivery { deadline = min(deadline, try delivery.step(isPaused: orders.isPaused)) }
+            if let intake { deadline = min(deadline, intake.step(orders)) }
+            let failure = delivery?.failure ?? intake?.failure ?? upkeep.failure
+            if reported != .some(failure), !run.channel.isClosed {
+                run.monitor.setFailure(failure)
+                reported = .some(failure)
+            }
+            if orders.stopBy != nil, intake?.isBusy != true { break }
+            wakeup.wait(after: seen, until: deadline, orInput: intake?.awaitedInput)
+        }
+        delivery?.finish()
+    }
+
+    private func retryNow() {
+        delivery?.retryNow()
+        intake?.retryNow()
+    }
+
+    /// Keeps the connection alive while nothing else uses it. Returns when that is next due.
+    private mutating func maintain() -> Instant {
+        if let confirmedAt = delivery?.confirmedAt, confirmedAt > maintainedAt {
+            maintainedAt = confirmedAt
+            upkeep.succeed()
+        }
+        // The source has reconnected by itself.
+        if let intake, intake.isBusy || intake.awaitedInput != nil { upkeep.retryNow() }
+        let due = max(maintainedAt + SinkLimits.reviewInterval, upkeep.retryAt)
+        guard EventLoop.clock >= due else { return due }
+        do {
+            try connector.maintain()
+            if upkeep.failure != nil { retryNow() }
+            upkeep.succeed()
+        } catch {
+            upkeep.fail(error, now: EventLoop.clock)
+        }
+        maintainedAt = EventLoop.clock
+        return maintainedAt + SinkLimits.reviewInterval
+    }
+}

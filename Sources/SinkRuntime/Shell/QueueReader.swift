@@ -1,0 +1,91 @@
+import Base
+import Broker
+import EventLoops
+import Inbox
+import KV
+import Sinks
+
+/// Reads and acknowledges the entries of the queue to which a channel is attached.
+///
+/// Confined to one thread, and bounded by the window of its credit. One acknowledgement is in
+/// flight at a time, while the thread goes on.
+final class QueueReader {
+    let queue: SinkQueue
+    private var credit: ReaderCredit
+    private var inFlight: (number: UInt32, request: NodeRequest)?
+    /// The entries for the next acknowledgement. They still use credit.
+    private var finished: [QueueReceipt] = []
+
+    init(_ queue: SinkQueue, _ epoch: OwnerEpoch, window: ReaderCredit.Amount) {
+        self.queue = queue
+        credit = ReaderCredit(queue.session, epoch, window: window)
+    }
+
+    /// Whether nothing more arrives until entries are finished.
+    var isFull: Bool { credit.isUsedUp && finished.isEmpty }
+
+    /// When to call `read` again, unless the channel's wakeup is signalled first.
+    var deadline: Instant { inFlight == nil ? credit.checkAt : .distantFuture }
+
+    func setWindow(bytes: Int) { credit.window.bytes = bytes }
+
+    func finish(_ receipts: [QueueReceipt]) { finished += receipts }
+
+    /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are
+    /// due. Throws if another reader has attached.
+    func read(_ body: (consuming SinkMessage, QueueReceipt) -> Void) throws(SinkError) {
+        let now = EventLoop.clock
+        var damaged: [QueueReceipt] = []
+        for block in queue.channel.takePushes() {
+            credit.receive(block, now: now) { message, receipt in
+                if let message { body(message, receipt) } else { damaged.append(receipt) }
+            }
+        }
+        queue.countDropped(damaged.count, .storeError, "the stored message is damaged")
+        finished += damaged
+        try acknowledge()
+        grant()
+        guard inFlight == nil, now >= credit.checkAt else { return }
+        credit.check(credit.isUsedUp ? nil : try? queue.progress(), now: EventLoop.clock)
+        grant()
+    }
+
+    /// Waits until all finished entries are removed from the queue.
+    func flush() throws(SinkError) {
+        let (wakeup, deadline) = (queue.channel.wakeup, EventLoop.clock + SinkLimits.requestTime)
+        while true {
+            let seen = wakeup.count
+            try acknowledge()
+            if inFlight == nil { return }
+            guard EventLoop.clock < deadline, !queue.channel.isClosed else {
+                throw SinkError(.refused(.unknown))
+            }
+            wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.waitSlice)
+        }
+    }
+
+    private func grant() {
+        guard let message = credit.grant(now: EventLoop.clock) else { return }
+        var writer = ByteWriter(capacity: 128)
+        message.encode(into: &writer)
+        queue.channel.send(queue.request(.credit(writer.array)), isExpected: false)
+    }
+
+    private func acknowledge() throws(SinkError) {
+        if let (number, request) = inFlight {
+            guard let response = queue.channel.take(number) else { return }
+            guard let bytes = response.bytes else {
+                ThreadPause.wait(for: SinkLimits.waitSlice)
+                return inFlight = (queue.channel.send(request), request)
+            }
+            inFlight = nil
+            guard BatchResult.decode(bytes)?.statuses == [.ok] else { throw .lost }
+        }
+        guard !finished.isEmpty else { return }
+        // A larger command would make a long turn on the range's loop.
+        let part = Array(finished.prefix(InboxLimits.itemsPerCommandMax))
+        finished.removeFirst(part.count)
+        let request = queue.request(.command(credit.acknowledge(part).encoded))
+        inFlight = (queue.channel.send(request), request)
+    }
+}

@@ -1,0 +1,82 @@
+import Base
+import Broker
+import EventLoops
+import MQTT
+import Policy
+import Sinks
+
+/// Queues the retained messages that match a sink's filters, a page at a time. The owner of the
+/// first partition does this, and starts again if the owner or the record changes.
+struct RetainedReplay {
+    /// A topic that has changed this often in a row is left to its next live message.
+    private static let roundsMax = 8
+
+    let revision: UInt64
+    private let record: StoredConnector
+    private let channel: NodeChannel
+    private let filters: [[UInt8]]
+    /// The index of the current filter, and the position among its topics.
+    private var position = (filter: 0, cursor: [UInt8]())
+
+    init(_ assignment: ConnectorAssignment, _ channel: NodeChannel) {
+        (record, revision, self.channel) = (assignment.record, assignment.revision, channel)
+        filters = assignment.definition.outline.topics.map { Array($0.utf8) }
+    }
+
+    /// Throws if it cannot go on now. Changes the record when it is done.
+    mutating func advance(until deadline: Instant) throws(SinkError) {
+        // Before the routes hold, a change after the read would be missed.
+        guard try ConnectorStatus.read([(record, revision)], channel)[0].isInForce else {
+            throw .lost
+        }
+        while position.filter < filters.count {
+            guard EventLoop.clock < deadline else { return }
+            var list = AdminList(tenant: record.tenant)
+            (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
+            list.limit = SinkLimits.retainedPage
+            let response = channel.ask(.retainedList(list))
+            guard case .retainedPage(let page) = response else { throw SinkError(response) }
+            try queue(page.items.map(\.topic).filter(isNew))
+            position = (position.filter + (page.cursor.isEmpty ? 1 : 0), page.cursor)
+        }
+        var done = record
+        done.awaitsRetained = false
+        guard try channel.put(done, replacing: revision) != nil else { throw .lost }
+    }
+
+    private func isNew(_ topic: [UInt8]) -> Bool {
+        !filters[..<position.filter].contains {
+            TopicMatch.matches(filter: $0.span.bytes, topic: topic.span.bytes)
+        }
+    }
+
+    /// A newer message may reach the queue between the read and the insert. Each topic is therefore
+    /// read again until it has not changed, so that the destination ends with the newest value.
+    private func queue(_ topics: [[UInt8]]) throws(SinkError) {
+        var messages = try read(topics).filter { !$0.payload.isEmpty }
+        for _ in 0..<Self.roundsMax {
+            messages.removeAll { $0.publisher == record.origin }
+            guard !messages.isEmpty else { return }
+            let isDone = try SinkQueue.append(messages.map(SinkMessage.init), to: record, channel)
+            guard !isDone.contains(false) else { throw SinkError(.conflict, "the sink is full") }
+            messages = zip(messages, try read(messages.map(\.topic))).filter(!=).map(\.1)
+        }
+    }
+
+    /// A deleted topic becomes a message without a payload.
+    private func read(_ topics: [[UInt8]]) throws(SinkError) -> [AdminMessage] {
+        let numbers: [UInt32?] = topics.map { channel.send(.retainedShow(record.tenant, topic: $0)) }
+        var messages: [AdminMessage] = []
+        for case (let topic, let response?) in zip(topics, channel.wait(for: numbers)) {
+            var message = AdminMessage(topic: topic)
+            if case .message(let found, _) = response {
+                message = found
+            } else if response != .refused(.notFound) {
+                throw SinkError(response)
+            }
+            message.retain = true
+            messages.append(message)
+        }
+        return messages
+    }
+}

@@ -1,0 +1,139 @@
+import Base
+import Broker
+import EventLoops
+import Policy
+import Sinks
+
+/// What an operator does with sinks and sources, on any node. The HTTP API and `ApusKit` use it.
+///
+/// Each value serves one request, on a thread of its own. The caller bounds their number.
+package struct SinkAdministration {
+    let role: StoredConnector.Role
+    let channel: NodeChannel
+    let deadline = EventLoop.clock + SinkLimits.operationTime
+
+    package static func run<Value: Sendable>(
+        _ role: StoredConnector.Role, on gateway: AdminGateway,
+        _ body: @escaping @Sendable (SinkAdministration) throws -> Value
+    ) async throws(SinkError) -> Value {
+        let channel = try NodeChannel(gateway)
+        let result: Result<Value, any Error> = await withCheckedContinuation { continuation in
+            let hasStarted = DetachedThread.start(name: "apus-sinks") {
+                let administration = SinkAdministration(role: role, channel: channel)
+                continuation.resume(returning: Result { try body(administration) })
+            }
+            if !hasStarted { continuation.resume(returning: .failure(SinkError(.refused(.busy)))) }
+        }
+        return try result.mapError { $0 as? SinkError ?? SinkError(.unavailable, "\($0)") }.get()
+    }
+
+    package func status(of stored: [Versioned<StoredConnector>]) throws(SinkError)
+        -> [ConnectorStatus]
+    {
+        try ConnectorStatus.read(stored.map { ($0.record, $0.revision) }, channel)
+    }
+
+    // MARK: Changes
+
+    /// Creates or replaces a definition, and returns when its routes hold on every node.
+    package func put(_ definition: ConnectorDefinition, if condition: StoredChange.Condition = .always)
+        throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
+    {
+        if case .versions(let versions) = channel.ask(.versions), versions.active < .isolation {
+            throw SinkError(
+                .notFinalized,
+                "sinks and sources need cluster version \(ClusterVersion.isolation.rawValue); "
+                    + "upgrade every node, then run `apus ctl cluster finalize`")
+        }
+        let new = definition.record(number: SecureRandom.uint64() >> 16)
+        if let problem = new.problem { throw SinkError(.definitionInvalid, problem) }
+        var isNew = false
+        let stored = try update(new.name, if: condition) { old, all throws(SinkError) in
+            isNew = old == nil
+            return try definition.replacing(old, by: new, among: all.connectors.map(\.record))
+        }
+        return (try waitUntilInForce(stored), isNew)
+    }
+
+    /// Returns when no owner starts another batch, or all may do so again.
+    package func setPaused(_ isPaused: Bool, _ name: String) throws(SinkError) -> ConnectorStatus {
+        let stored = try update(name, if: .always) { old, _ throws(SinkError) in
+            guard var record = old, !record.isDeleted else { throw notFound(name) }
+            record.isPaused = isPaused
+            return record
+        }
+        return try waitUntilInForce(stored)
+    }
+
+    /// If this fails after it has stored the tombstone, the supervisors finish the deletion.
+    package func delete(_ name: String, purges: Bool, if condition: StoredChange.Condition = .always)
+        throws(SinkError)
+    {
+        let (record, revision) = try update(name, if: condition) { old, _ throws(SinkError) in
+            guard var record = old else { throw notFound(name) }
+            if !purges, !record.isDeleted { try requireEmpty(record) }
+            record.isDeleted = true
+            return record
+        }
+        try SinkQueue.remove(record.queues + [record.deadLetterQueue], channel)
+        if try channel.change([.delete(record.key, if: .revision(revision))]) == nil {
+            // A supervisor was faster. The caller must see that too.
+            _ = try channel.currentConfiguration()
+        }
+    }
+
+    private func requireEmpty(_ record: StoredConnector) throws(SinkError) {
+        let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false }
+        guard queues.allSatisfy({ $0.summary != nil }) else { throw SinkError(.refused(.unknown)) }
+        let backlog = queues.dropFirst().reduce(0) { $0 + $1.messages }
+        guard backlog + queues[0].messages > 0 else { return }
+        throw SinkError(
+            .notEmpty,
+            "\(record.subject) has \(backlog) queued messages and \(queues[0].messages) dead "
+                + "letters; use purge=true or --purge to discard them")
+    }
+
+    private func notFound(_ name: String) -> SinkError {
+        SinkError(.notFound, "\(role) '\(name)' not found")
+    }
+
+    /// Stores what `change` makes of the current record. Repeats that if another change comes first.
+    private func update(
+        _ name: String, if condition: StoredChange.Condition,
+        _ change: (StoredConnector?, StoredConfiguration) throws(SinkError) -> StoredConnector
+    ) throws(SinkError) -> (record: StoredConnector, revision: UInt64) {
+        repeat {
+            let configuration = try channel.currentConfiguration()
+            let old = configuration.connector(role, name)
+            guard condition.holds(old?.revision) else {
+                throw SinkError(
+                    .conditionFailed,
+                    "\(role) '\(name)' is not in the state that If-Match or If-None-Match "
+                        + "requires; nothing was changed")
+            }
+            let new = try change(old?.record, configuration)
+            if let old, old.record == new { return (new, old.revision) }
+            if let revision = try channel.put(new, replacing: old?.revision) {
+                return (new, revision)
+            }
+        } while EventLoop.clock < deadline
+        throw SinkError(.conflict, "\(role) '\(name)' keeps changing; retry")
+    }
+
+    private func waitUntilInForce(_ stored: (record: StoredConnector, revision: UInt64))
+        throws(SinkError) -> ConnectorStatus
+    {
+        var pause = Duration.milliseconds(5)
+        repeat {
+            ThreadPause.wait(for: pause)
+            pause = min(pause * 2, SinkLimits.waitSlice)
+            if let status = try? ConnectorStatus.read([stored], channel)[0], status.isInForce {
+                return status
+            }
+        } while EventLoop.clock < deadline && !channel.isClosed
+        throw SinkError(
+            .unknown,
+            "the change of \(stored.record.subject) is stored, but not yet in force on every "
+                + "partition; see `apus ctl cluster status`, and repeat the request to wait for it")
+    }
+}

@@ -1,0 +1,46 @@
+import Base
+import Broker
+import Policy
+import Sinks
+
+/// What the sinks and sources on one node share. Safe to use from any thread.
+package final class SinkEnvironment: Sendable {
+    /// Makes a connector without network I/O. Throws if this node lacks its library or a secret.
+    package typealias Factory =
+        @Sendable (ConnectorDefinition, ConnectorContext) throws(ConnectorFailure) -> any Connector
+
+    let gateway: AdminGateway
+    let node: NodeEnvironment
+    private let factory: Factory
+    private let options: SinkConfiguration
+    /// The number of partitions that run on this node.
+    private let running = AtomicCells(count: 1)
+
+    package init(_ assembly: NodeAssembly, _ options: SinkConfiguration, _ factory: @escaping Factory) {
+        gateway = assembly.adminGateway
+        node = assembly.environment
+        self.options = options
+        self.factory = factory
+    }
+
+    /// Each running partition's share of `SinkLimits.nodeCreditBytes`.
+    var creditShare: Int { SinkLimits.nodeCreditBytes / max(Int(running.load(0)), 1) }
+
+    func countRunning(_ change: Int) { running.add(0, UInt64(truncatingIfNeeded: change)) }
+
+    func makeConnector(
+        _ record: StoredConnector, _ definition: ConnectorDefinition, partition: Int,
+        _ channel: NodeChannel
+    ) throws(ConnectorFailure) -> any Connector {
+        if case .republish(let shape)? = definition.sink?.destination {
+            return RepublishConnector(shape, record, channel)
+        }
+        var context = ConnectorContext(
+            cluster: String(record.number, radix: 36), partition: partition,
+            secrets: SecretFolder(path: options.secretsDirectory),
+            cancellation: channel.cancellation)
+        context.kafkaLibrary = options.kafkaLibrary
+        context.postgresLibrary = options.postgresLibrary
+        return try factory(definition, context)
+    }
+}

@@ -1,0 +1,95 @@
+import Base
+import Broker
+import EventLoops
+import Policy
+
+/// Runs the sinks and sources of the replicated configuration on this node.
+///
+/// ```
+///   service: one thread ──> ConnectorSupervisor: one for each record
+///                             ──> PartitionThread: one for each partition that this node owns
+/// ```
+/// Without sinks, its thread sleeps until the configuration changes.
+package final class SinkService: NodeService, Sendable {
+    /// How long a stopped node waits for the connectors to close.
+    private static let closeTime = Duration.seconds(2)
+
+    package let reloadSubject = "sinks"
+    private let environment: SinkEnvironment
+    private let wakeup = Wakeup()
+    private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
+    private let started = Latch()
+    private let stopped = Cancellation()
+
+    package init(_ environment: SinkEnvironment) { self.environment = environment }
+
+    package func start() throws(NodeStartError) {
+        environment.gateway.connectors.onDrain { [supervisors] in Self.wake(supervisors) }
+        guard DetachedThread.start(name: "apus-sinks", { self.run() }) else {
+            throw NodeStartError(isInConfiguration: false, description: "cannot start a thread")
+        }
+    }
+
+    package func nodeStarted(_ node: NodeHandle) { started.open() }
+
+    package func reload(_ configuration: Configuration) -> ServiceReload { .unused }
+
+    package func stop() {
+        stopped.cancel()
+        started.open()
+        wakeup.signal()
+        Self.wake(supervisors)
+        let deadline = EventLoop.clock + Self.closeTime
+        while supervisors.withLock({ !$0.isEmpty }), EventLoop.clock < deadline {
+            ThreadPause.wait(for: .milliseconds(5))
+        }
+    }
+
+    private static func wake(_ supervisors: Guarded<[StoredKey: Wakeup]>) {
+        for supervisor in supervisors.withLock({ $0 }).values { supervisor.signal() }
+    }
+
+    private func run() {
+        started.wait()
+        let (store, gateway) = (environment.gateway.configuration, environment.gateway.connectors)
+        var known = (revision: UInt64(0), records: [StoredConnector]())
+        var watched: UInt64?
+        while true {
+            let seen = wakeup.count
+            guard !stopped.isCancelled, gateway.isConnected, !gateway.isDraining else { return }
+            let revision = refresh(&known, from: store.snapshot)
+            if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
+                watched = revision
+            }
+            let isComplete = known.records.allSatisfy(supervise) && watched == revision
+            let retryAt = EventLoop.clock + SinkLimits.reviewInterval
+            wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
+        }
+    }
+
+    /// Returns the revision of the whole configuration.
+    private func refresh(
+        _ known: inout (revision: UInt64, records: [StoredConnector]),
+        from configuration: StoredConfiguration
+    ) -> UInt64 {
+        if known.revision != configuration.revision(of: .connector) {
+            known = (configuration.revision(of: .connector), configuration.connectors.map(\.record))
+            Self.wake(supervisors)
+        }
+        return configuration.revision
+    }
+
+    /// Starts the record's supervisor unless its name has one. Returns false if that has failed.
+    private func supervise(_ record: StoredConnector) -> Bool {
+        guard supervisors.withLock({ $0[record.key] == nil }) else { return true }
+        let own = Wakeup()
+        supervisors.withLock { $0[record.key] = own }
+        let hasStarted = DetachedThread.start(name: "apus-sinks") { [self] in
+            try? ConnectorSupervisor(record, environment, own).run()
+            supervisors.withLock { $0[record.key] = nil }
+            wakeup.signal()
+        }
+        if !hasStarted { supervisors.withLock { $0[record.key] = nil } }
+        return hasStarted
+    }
+}

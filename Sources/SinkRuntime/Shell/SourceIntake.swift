@@ -1,0 +1,101 @@
+import Base
+import EventLoops
+import Sinks
+
+/// Publishes what a source or the inbound side of a bridge receives.
+///
+/// ```
+///   receive a batch -> publish it, and store its dead letters -> commit it -> receive ...
+/// ```
+/// It never blocks on a publish, because two bridges with full queues would wait for each other.
+/// Confined to the partition's thread, and bounded by one batch.
+final class SourceIntake {
+    private let run: PartitionRun
+    private let connector: any SourceConnector
+    private var machine = SinkMachine(seed: SecureRandom.uint64())
+    /// For failures of the connector.
+    private var backoff = Backoff(seed: SecureRandom.uint64())
+    private var publish: LocalPublish?
+    /// Whether a batch was received and is not committed.
+    private(set) var isBusy = false
+    /// The connector's descriptor while the next step waits for its input.
+    private(set) var awaitedInput: Int32?
+
+    init(_ run: PartitionRun, _ connector: any SourceConnector) {
+        self.run = run
+        self.connector = connector
+    }
+
+    var failure: ConnectorFailure? {
+        if let publish, EventLoop.clock - publish.startedAt > SinkLimits.requestTime {
+            return ConnectorFailure(
+                .temporary, "publishing waits for a full sink, a slow subscriber or a quorum")
+        }
+        return machine.backoff.failure ?? backoff.failure
+    }
+
+    func retryNow() { backoff.retryNow() }
+
+    /// Returns when to call it again.
+    func step(_ orders: PartitionRun.Orders) -> Instant {
+        awaitedInput = nil
+        defer { run.account(machine.takeCounts()) }
+        if !machine.isEmpty { return forward() }
+        _ = machine.takeFinished()
+        do {
+            // After a failed commit, the connector receives the batch again.
+            if exchange(&isBusy, with: false) { try connector.commit() }
+            guard !orders.isPaused, orders.stopBy == nil else { return .distantFuture }
+            guard EventLoop.clock >= backoff.retryAt else { return backoff.retryAt }
+            let waits = connector.descriptor == nil
+            let batch = try connector.receive(waiting: waits ? SinkLimits.waitSlice : .zero)
+            backoff.succeed()
+            if batch.isEmpty { awaitedInput = connector.descriptor } else { add(batch, orders) }
+            return awaitedInput == nil ? .zero : .distantFuture
+        } catch {
+            backoff.fail(error, now: EventLoop.clock)
+            return backoff.retryAt
+        }
+    }
+
+    private func add(_ batch: SourceBatch, _ orders: PartitionRun.Orders) {
+        isBusy = true
+        let (now, wallTime) = (EventLoop.clock, run.environment.node.wallTime())
+        let guards = orders.pairedSinks + [LoopGuard(run.record)]
+        var counts = SinkCounts()
+        (counts.filtered, counts.shed) = (batch.filtered, batch.dropped)
+        for var message in batch.messages {
+            guard !guards.contains(where: { $0.isLooping(message) }) else {
+                counts.looped += 1
+                continue
+            }
+            for sink in orders.pairedSinks { sink.mark(&message) }
+            message.time = wallTime
+            let receipt = QueueReceipt(unstored: message)
+            machine.add(message, receipt, now: now)
+        }
+        for var rejected in batch.rejected {
+            rejected.message.time = wallTime
+            machine.addLetter(rejected.message, reason: rejected.reason)
+        }
+        if let warning = batch.warning { run.monitor.warn(warning) }
+        run.account(counts)
+    }
+
+    private func forward() -> Instant {
+        if let count = publish?.count {
+            guard let result = publish?.result() else { return .distantFuture }
+            publish = nil
+            machine.sent(count, result, now: EventLoop.clock)
+            return .zero
+        }
+        switch machine.next(now: EventLoop.clock, wallTime: run.environment.node.wallTime()) {
+        case .wait(let deadline): return machine.isEmpty ? .zero : deadline
+        case .send(let batch): publish = LocalPublish(batch, by: run.record, run.channel)
+        case .deadLetter(let letters):
+            let (isStored, failure) = run.store(letters)
+            machine.stored(isStored, failure: failure, now: EventLoop.clock)
+        }
+        return .zero
+    }
+}
