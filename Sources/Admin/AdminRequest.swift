@@ -50,6 +50,15 @@ struct AdminRequest: Sendable {
         return text == "true"
     }
 
+    func number(_ name: String, _ range: ClosedRange<Int>) throws(Problem) -> Int? {
+        guard let text = query(name) else { return nil }
+        guard let number = Int(text), range.contains(number) else {
+            throw .badRequest(
+                "queryInvalid", "'\(name)' must be \(range.lowerBound) to \(range.upperBound)")
+        }
+        return number
+    }
+
     func limit() throws(Problem) -> Int {
         guard let text = query("limit") else { return AdminLimits.pageDefault }
         guard let limit = Int(text), (1...AdminLimits.pageMax).contains(limit) else {
@@ -75,7 +84,7 @@ struct AdminRequest: Sendable {
 
     /// This prevents cross-site requests: a browser sends this content type to another origin only
     /// after a CORS preflight, which the server rejects.
-    private func requireJSON() throws(Problem) {
+    func requireJSON() throws(Problem) {
         let type = headers[.contentType]?.split(separator: ";").first.map {
             $0.filter { $0 != " " }.lowercased()
         }

@@ -20,6 +20,8 @@ extension ApusNode {
         public var throttler: (any Throttler)?
         /// Replaces `cluster.balancer.splitLoad` and `cluster.balancer.splitBytes`.
         public var splitPolicy: (any SplitPolicy)?
+        /// The destinations that sinks can name in `custom.name`.
+        public var connectors: [String: any CustomConnector] = [:]
         /// Receives the log lines from `log.level` up, one at a time, on a thread that may block.
         /// If nil, they are written to standard error.
         public var log: (@Sendable (EventLevel, String) -> Void)?

@@ -1,5 +1,5 @@
 extension ApusNode {
-    /// An error of `start` or `publish`.
+    /// An error of a method of the node.
     public struct Failure: Error, CustomStringConvertible {
         /// What a caller can do about a failure.
         public enum Kind: Sendable {

@@ -3,6 +3,8 @@ import Broker
 import FoundationEssentials
 import Glibc
 import Policy
+import SinkRuntime
+import Sinks
 
 /// The thread that starts an embedded node, owns it while it runs, and releases it.
 struct NodeThread {
@@ -42,6 +44,11 @@ struct NodeThread {
             log.write(.warning, warning)
         }
         addExtensions(to: &assembly.options, assembly.access)
+        let sinks = SinkEnvironment(assembly, configuration.sinks) {
+            [connectors = embedded.connectors] definition, context throws(ConnectorFailure) in
+            try CustomSinkConnector(definition, context, among: connectors)
+        }
+        try attempt { try assembly.startServices([SinkService(sinks)]) }
         lifetime.prepare(assembly.adminGateway)
         let node = try startNode(assembly, configuration)
         lifetime.run(node.handle, drainTimeout: configuration.shutdown.drainTimeout)

@@ -7,6 +7,7 @@ import FoundationEssentials
 import Glibc
 import Integrations
 import Policy
+import SinkRuntime
 
 /// The exit codes of `apus serve`. An invalid command line exits with 64.
 ///
@@ -75,7 +76,7 @@ enum Serve {
         let admin = try AdminPorts(configuration, assembly, log)
         for warning in assembly.access.warnings + admin.warnings { log.write(.warning, warning) }
         let webhooks = try WebhookService(configuration, assembly)
-        try assembly.startServices([admin, webhooks])
+        try assembly.startServices([admin, webhooks, SinkService(configuration, assembly)])
         return admin
     }
 

@@ -11,6 +11,11 @@ package enum JSONValue: Equatable, Sendable {
     case list([JSONValue])
     case object([JSONMember])
 
+    /// An object of those members that have a value.
+    package static func fields(_ members: KeyValuePairs<String, JSONValue?>) -> JSONValue {
+        .object(members.compactMap { name, value in value.map { JSONMember(name, $0) } })
+    }
+
     /// A member of an object, or nil.
     package subscript(name: String) -> JSONValue? {
         guard case .object(let members) = self else { return nil }

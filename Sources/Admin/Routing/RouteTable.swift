@@ -18,6 +18,7 @@ package enum RouteTable {
         BulkEndpoint.routes,
         BatchEndpoint.routes,
         SubscriptionEndpoint.routes,
+        SinkEndpoint.routes,
         WhyEndpoint.routes,
         TraceEndpoint.routes,
         TenantEndpoint.routes,

@@ -148,6 +148,13 @@ final class NodeChannel: Sendable {
         }
     }
 
+    /// Stores a record if its revision is still `old`, or with nil if it is new. See `change`.
+    func put(_ record: StoredConnector, replacing old: UInt64?) throws(SinkError) -> UInt64? {
+        guard let put = try? StoredChange.put(record, if: old.map { .revision($0) } ?? .absent)
+        else { throw SinkError(.definitionInvalid, record.problem ?? "") }
+        return try change([put])
+    }
+
     /// The configuration with every change that was made on any node before this call.
     func currentConfiguration() throws(SinkError) -> StoredConfiguration {
         let revision = try change([])

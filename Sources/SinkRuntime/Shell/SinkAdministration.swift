@@ -27,6 +27,13 @@ package struct SinkAdministration {
         return try result.mapError { $0 as? SinkError ?? SinkError(.unavailable, "\($0)") }.get()
     }
 
+    package func record(_ name: String) throws(SinkError) -> StoredConnector {
+        guard let stored = channel.configuration.snapshot.connector(role, name) else {
+            throw notFound(name)
+        }
+        return stored.record
+    }
+
     package func status(of stored: [Versioned<StoredConnector>]) throws(SinkError)
         -> [ConnectorStatus]
     {
@@ -39,12 +46,7 @@ package struct SinkAdministration {
     package func put(_ definition: ConnectorDefinition, if condition: StoredChange.Condition = .always)
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        if case .versions(let versions) = channel.ask(.versions), versions.active < .isolation {
-            throw SinkError(
-                .notFinalized,
-                "sinks and sources need cluster version \(ClusterVersion.isolation.rawValue); "
-                    + "upgrade every node, then run `apus ctl cluster finalize`")
-        }
+        try requireFinalized()
         let new = definition.record(number: SecureRandom.uint64() >> 16)
         if let problem = new.problem { throw SinkError(.definitionInvalid, problem) }
         var isNew = false
@@ -79,6 +81,15 @@ package struct SinkAdministration {
         if try channel.change([.delete(record.key, if: .revision(revision))]) == nil {
             // A supervisor was faster. The caller must see that too.
             _ = try channel.currentConfiguration()
+        }
+    }
+
+    func requireFinalized() throws(SinkError) {
+        if case .versions(let versions) = channel.ask(.versions), versions.active < .isolation {
+            throw SinkError(
+                .notFinalized,
+                "sinks and sources need cluster version \(ClusterVersion.isolation.rawValue); "
+                    + "upgrade every node, then run `apus ctl cluster finalize`")
         }
     }
 

@@ -7,15 +7,17 @@ import Glibc
 ///
 /// The waiter reads `count`, looks for work, and passes that count to `wait`. No signal in between
 /// is lost. A signal costs a system call only if the thread is waiting.
-final class Wakeup: Sendable {
+package final class Wakeup: Sendable {
     private let descriptor = apus_eventfd()
     private let state = Guarded((count: UInt64(0), isWaiting: false))
 
+    package init() {}
+
     deinit { if descriptor >= 0 { _ = apus_close(descriptor) } }
 
-    var count: UInt64 { state.withLock { $0.count } }
+    package var count: UInt64 { state.withLock { $0.count } }
 
-    func signal() {
+    package func signal() {
         let wasWaiting = state.withLock { state in
             state.count &+= 1
             return exchange(&state.isWaiting, with: false)
@@ -24,7 +26,7 @@ final class Wakeup: Sendable {
     }
 
     /// May return early.
-    func wait(after seen: UInt64, until deadline: Instant, orInput other: Int32? = nil) {
+    package func wait(after seen: UInt64, until deadline: Instant, orInput other: Int32? = nil) {
         let left = deadline.nanoseconds(since: EventLoop.clock)
         let waits = state.withLock { state in
             state.isWaiting = state.count == seen && left > 0

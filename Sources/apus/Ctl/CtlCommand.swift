@@ -18,6 +18,7 @@ struct CtlCommand: ParsableCommand {
         subcommands: [
             ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
             PublishCommand.self, WhyCommand.self, TraceCommand.self,
+            SinksCommand.self, SourcesCommand.self,
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,

@@ -86,11 +86,6 @@ extension JSONValue {
         return CtlReport.table(names.map { [$0.printable, cell($0)] })
     }
 
-    /// An object of those members that have a value.
-    static func fields(_ members: KeyValuePairs<String, JSONValue?>) -> JSONValue {
-        .object(members.compactMap { name, value in value.map { JSONMember(name, $0) } })
-    }
-
     /// Returns a list member that the response must contain.
     func items(_ name: String) throws(CtlError) -> [JSONValue] {
         guard let list = self[name]?.list else {

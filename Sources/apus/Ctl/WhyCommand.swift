@@ -8,7 +8,8 @@ struct WhyCommand: CtlSubcommand {
         abstract: "Explain whether a client would receive a message, and what was dropped.",
         discussion: "Nothing is published. The exit code is 0 for every verdict.")
 
-    @Option(help: "The client ID of the receiver.") var client: String
+    @Option(help: "The client ID of the receiver.") var client: String?
+    @Option(help: "The name of a sink, instead of --client.") var sink: String?
     @Option(help: "The topic of the message, without wildcards.") var topic: String
     @Option(help: "The QoS with which it is published.") var qos = 1
     @Option(help: "The size of its payload in bytes.") var size = 0
@@ -17,9 +18,12 @@ struct WhyCommand: CtlSubcommand {
     @OptionGroup var options: CtlOptions
 
     func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+        guard (client == nil) != (sink == nil) else {
+            throw CtlError(.usage, "give either --client or --sink")
+        }
         let path = APIPath("why").with([
             "client": client, "topic": topic, "qos": "\(qos)", "size": "\(size)",
-            "publisher": publisher,
+            "publisher": publisher, "sink": sink,
         ])
         let response = try api.send(.get, tenant.add(to: path))
         var lines = [response.cell("summary")]

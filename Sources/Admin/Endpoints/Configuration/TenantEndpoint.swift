@@ -174,6 +174,12 @@ enum TenantEndpoint {
         let name = try request.tenant(named: request.parameters[0])
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let subject = "stored tenant '\(name)'"
+        let connectors = try request.storedConfiguration().connectors.map(\.record)
+        if let left = connectors.first(where: { $0.tenant == name && !$0.isDeleted }) {
+            throw Problem(
+                .conflict, "tenantNotEmpty",
+                "tenant '\(name)' has the \(left.role) '\(left.name)'; delete that first")
+        }
         let view = View(name, try request.storedConfiguration())
         guard view.users + view.bans + view.keys > 0 || view.hasRules else {
             return try await request.delete(.tenant(name), subject)

@@ -52,6 +52,7 @@ struct DeliveryPrediction {
     private mutating func predict() async throws(Problem) {
         try await check(.none, query.receiver, nil, query.qos)
         if let publisher = query.publisher { try await checkPublisher(publisher) }
+        guard query.sink == nil else { return }
         guard let session = try await find(query.receiver) else {
             add(
                 "noSession", .prevents,

@@ -49,27 +49,28 @@ enum WhyEndpoint {
         let query = try WhyQuery(request)
         var prediction = DeliveryPrediction(query, request)
         try await prediction.run()
+        let findings = prediction.findings + (try await SinkPrediction.findings(query, request))
         let responses = try await request.client.askEveryWorker(
             .drops(query.receiver, topic: query.topic, publisher: query.publisher?.clientID ?? []))
-        let (verdict, summary) = verdict(prediction.findings)
+        let (verdict, summary) = verdict(findings, for: query.sink == nil ? "client" : "sink")
         let body = Body(
             tenant: query.receiver.tenant.text, clientID: query.receiver.clientID.text,
             topic: query.topic.text, verdict: verdict, summary: summary,
             subscription: prediction.subscription.map { SubscriptionBody($0) },
-            findings: prediction.findings.map {
+            findings: findings.map {
                 FindingBody(code: $0.code, effect: "\($0.effect)", text: $0.text)
             },
             drops: drops(responses), unreachableNodes: responses.unreachable.sorted())
         return .json(body)
     }
 
-    private static func verdict(_ findings: [Finding]) -> (verdict: String, summary: String) {
+    private static func verdict(_ findings: [Finding], for receiver: String) -> (verdict: String, summary: String) {
         let strongest = findings.map(\.effect).max { $0.rawValue < $1.rawValue }
         return switch strongest ?? .none {
-        case .none: ("delivered", "Yes: the client would receive this message now.")
-        case .delays: ("queued", "Later: the message would be queued for the client.")
-        case .mayPrevent: ("possible", "Maybe: the client might not receive this message.")
-        case .prevents: ("notDelivered", "No: the client would not receive this message.")
+        case .none: ("delivered", "Yes: the \(receiver) would receive this message now.")
+        case .delays: ("queued", "Later: the message would be queued for the \(receiver).")
+        case .mayPrevent: ("possible", "Maybe: the \(receiver) might not receive this message.")
+        case .prevents: ("notDelivered", "No: the \(receiver) would not receive this message.")
         }
     }
 

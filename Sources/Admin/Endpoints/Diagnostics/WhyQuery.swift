@@ -1,23 +1,33 @@
 import Broker
 import MQTT
 import Policy
+import SinkRuntime
 
 /// The imagined message of a `why` request.
 struct WhyQuery: Sendable {
     private static let payloadSizes = 0...268_435_455
 
+    /// For a sink, the name under which the drops of the topic's partition are recorded.
     let receiver: AdminSessionName
+    let sink: Versioned<StoredConnector>?
     let publisher: AdminSessionName?
     let topic: [UInt8]
     let qos: QoS
     let payloadBytes: Int
 
     init(_ request: AdminRequest) throws(Problem) {
-        try request.allowQuery("tenant", "client", "topic", "qos", "size", "publisher")
-        let tenant = try request.tenant()
-        guard let client = try Self.name("client", request),
-            let topic = try Self.name("topic", request)
-        else { throw .badRequest("queryInvalid", "'client' and 'topic' are required") }
+        try request.allowQuery("tenant", "client", "sink", "topic", "qos", "size", "publisher")
+        let sink = try request.query("sink").map { name throws(Problem) in
+            try SinkEndpoint(role: .sink).find(name, request)
+        }
+        let tenant = try request.tenant(named: sink?.record.tenant.text ?? request.query("tenant"))
+        let named = try Self.name("client", request)
+        guard (named == nil) != (sink == nil), let topic = try Self.name("topic", request) else {
+            throw .badRequest("queryInvalid", "'topic' and either 'client' or 'sink' are required")
+        }
+        let queue = sink.map { $0.record.queues[$0.record.partition(of: topic)].clientID } ?? []
+        let client = named ?? Array(queue.dropFirst())
+        self.sink = sink
         var search = AdminSearch()
         guard search.requireSubscription(topic: topic) else {
             throw Problem(
@@ -29,8 +39,8 @@ struct WhyQuery: Sendable {
         publisher = try Self.name("publisher", request).map {
             AdminSessionName(tenant: tenant, clientID: $0)
         }
-        qos = QoS(rawValue: UInt8(try Self.number("qos", 0...2, request) ?? 1)) ?? .atLeastOnce
-        payloadBytes = try Self.number("size", Self.payloadSizes, request) ?? 0
+        qos = QoS(rawValue: UInt8(try request.number("qos", 0...2) ?? 1)) ?? .atLeastOnce
+        payloadBytes = try request.number("size", Self.payloadSizes) ?? 0
     }
 
     private static func name(_ name: String, _ request: AdminRequest) throws(Problem) -> [UInt8]? {
@@ -41,16 +51,5 @@ struct WhyQuery: Sendable {
                 "queryInvalid", "'\(name)' must have 1 to 65,535 bytes, none of them 0")
         }
         return Array(text.utf8)
-    }
-
-    private static func number(
-        _ name: String, _ range: ClosedRange<Int>, _ request: AdminRequest
-    ) throws(Problem) -> Int? {
-        guard let text = request.query(name) else { return nil }
-        guard let number = Int(text), range.contains(number) else {
-            throw .badRequest(
-                "queryInvalid", "'\(name)' must be \(range.lowerBound) to \(range.upperBound)")
-        }
-        return number
     }
 }

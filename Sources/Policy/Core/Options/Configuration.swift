@@ -73,6 +73,7 @@ package struct Configuration: Equatable, Sendable {
     package var limits = Limits()
     package var log = Log()
     package var webhooks = WebhookConfiguration()
+    package var sinks = SinkConfiguration()
     package var shutdown = Shutdown()
     package var admin = Admin()
     package var sysTopicsInterval = Duration.seconds(10)

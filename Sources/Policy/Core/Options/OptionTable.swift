@@ -6,7 +6,7 @@ import Base
 package enum OptionTable {
     package static let rows: [OptionRow<Configuration>] =
         processRows + clusterRows + BalancerConfiguration.rows + accessRows + limitRows
-        + WebhookConfiguration.rows + operationRows
+        + WebhookConfiguration.rows + SinkConfiguration.rows + operationRows
 
     private static let processRows: [OptionRow<Configuration>] = [
         .text(

@@ -16,7 +16,7 @@ package struct StoredChange: Equatable, Sendable {
         case revision(UInt64)
 
         /// `current` is the record's revision, or nil if there is no record.
-        func holds(_ current: UInt64?) -> Bool {
+        package func holds(_ current: UInt64?) -> Bool {
             switch self {
             case .always: true
             case .absent: current == nil

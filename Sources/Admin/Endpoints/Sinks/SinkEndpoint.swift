@@ -1,0 +1,130 @@
+import Base
+import Broker
+import HTTPTypes
+import Policy
+import SinkRuntime
+import Sinks
+
+/// Endpoints for sinks, and the same for sources.
+///
+/// A definition chooses where the nodes connect to and which secret they send, so only an
+/// administrator of the whole cluster reads or changes it. A tenant's keys may read the status.
+struct SinkEndpoint {
+    static let routes = StoredConnector.Role.allCases.flatMap { SinkEndpoint(role: $0).routes }
+
+    let role: StoredConnector.Role
+
+    private var routes: [Route] {
+        let one = "/api/v1/\(role)s/{name}"
+        let common = [
+            Route("GET", "/api/v1/\(role)s", role: .viewer, scope: .tenant, list),
+            Route("GET", one, role: .viewer, scope: .tenant, show),
+            Route("PUT", one, role: .admin, scope: .cluster, put),
+            Route("DELETE", one, role: .admin, scope: .cluster, delete),
+            Route("POST", one + "/pause", role: .operator, scope: .cluster, pause),
+            Route("POST", one + "/resume", role: .operator, scope: .cluster, resume),
+            Route("GET", one + "/dead-letters", role: .viewer, scope: .tenant, deadLetters),
+            Route("DELETE", one + "/dead-letters", role: .admin, scope: .cluster, purge),
+        ]
+        guard role == .sink else { return common }
+        return common + [
+            Route("POST", one + "/dead-letters/replay", role: .operator, scope: .cluster, replay),
+            Route("POST", one + "/skip", role: .admin, scope: .cluster, skip),
+            Route("POST", one + "/test", role: .admin, scope: .cluster, test),
+        ]
+    }
+
+    /// A key of another tenant does not learn that the record exists.
+    func find(_ name: String, _ request: AdminRequest) throws(Problem) -> Versioned<StoredConnector> {
+        let tenant = try request.tenantOrCluster()
+        guard let found = try request.storedConfiguration().connector(role, name),
+            tenant == nil || tenant == found.record.tenant
+        else { throw .notFound("\(role) '\(name)'") }
+        request.audit.note(found.record.tenant)
+        return found
+    }
+
+    func run<Value: Sendable>(
+        _ request: AdminRequest, _ body: @escaping @Sendable (SinkAdministration) throws -> Value
+    ) async throws(Problem) -> Value {
+        do {
+            return try await SinkAdministration.run(role, on: request.client.adminGateway, body)
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    func parse(_ json: [UInt8], _ request: AdminRequest) throws(Problem) -> ConnectorDefinition {
+        do {
+            return try ConnectorDefinition(role, name: request.parameters[0], json: json)
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    private func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let tenant = try request.tenantOrCluster()
+        let stored = try request.storedConfiguration().connectors.filter {
+            $0.record.role == role && (tenant == nil || tenant == $0.record.tenant)
+        }
+        let statuses = stored.isEmpty ? [] : try await run(request) { try $0.status(of: stored) }
+        return .json(["items": .list(statuses.map { $0.json(for: request) })] as JSONValue)
+    }
+
+    private func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let stored = try find(request.parameters[0], request)
+        let status = try await run(request) { try $0.status(of: [stored])[0] }
+        return .versioned(status.json(for: request), status.revision)
+    }
+
+    private func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        try request.requireJSON()
+        let (definition, condition) = (try parse(request.body, request), try request.condition())
+        request.audit.note(definition.record(number: 0).tenant)
+        request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
+        let (status, isNew) = try await run(request) { try $0.put(definition, if: condition) }
+        return .versioned(status.json(for: request), status.revision, status: isNew ? .created : .ok)
+    }
+
+    private func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("purge")
+        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        try await run(request) { try $0.delete(request.parameters[0], purges: purges, if: condition) }
+        return .nothing
+    }
+
+    private func pause(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try await setPaused(true, request)
+    }
+
+    private func resume(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try await setPaused(false, request)
+    }
+
+    private func setPaused(_ isPaused: Bool, _ request: AdminRequest) async throws(Problem)
+        -> APIResponse
+    {
+        try request.allowQuery()
+        let status = try await run(request) { try $0.setPaused(isPaused, request.parameters[0]) }
+        return .versioned(status.json(for: request), status.revision)
+    }
+}
+
+extension Problem {
+    fileprivate init(_ error: SinkError) {
+        let status: HTTPResponse.Status =
+            switch error.kind {
+            case .unavailable: .serviceUnavailable
+            case .unknown: .gatewayTimeout
+            case .notFound: .notFound
+            case .definitionInvalid: .unprocessableContent
+            case .conditionFailed: .preconditionFailed
+            case .notFinalized, .notEmpty, .conflict: .conflict
+            case .quotaExceeded: .tooManyRequests
+            }
+        self.init(status, error.kind.rawValue, error.description)
+    }
+}

@@ -1,0 +1,53 @@
+import SinkRuntime
+
+extension ApusNode {
+    /// Creates or replaces a sink of the cluster, and returns when it queues the messages of every
+    /// node. The sink is stored, so repeating the call at each start changes nothing.
+    /// - Parameter definition: JSON, as for `PUT /api/v1/sinks/{name}`.
+    /// - Throws: `Failure`.
+    public func putSink(_ name: String, definition: String) async throws {
+        try await administer {
+            _ = try $0.put(ConnectorDefinition(.sink, name: name, json: Array(definition.utf8)))
+        }
+    }
+
+    /// Deletes a sink. Without `purge`, that is refused while it has messages or dead letters.
+    /// - Throws: `Failure`.
+    public func deleteSink(_ name: String, purge: Bool = false) async throws {
+        try await administer { try $0.delete(name, purges: purge) }
+    }
+
+    /// Queues the dead letters of a sink again, for up to ten seconds. Returns their number.
+    /// - Throws: `Failure`.
+    @discardableResult
+    public func replayDeadLetters(of name: String) async throws -> Int {
+        try await administer { try $0.replayDeadLetters(of: $0.record(name), limit: .max).replayed }
+    }
+
+    /// Deletes the dead letters of a sink. Returns their number.
+    /// - Throws: `Failure`.
+    @discardableResult
+    public func purgeDeadLetters(of name: String) async throws -> Int {
+        try await administer { try $0.purgeDeadLetters(of: $0.record(name)) }
+    }
+
+    func administer<Value: Sendable>(
+        _ body: @escaping @Sendable (SinkAdministration) throws -> Value
+    ) async throws(Failure) -> Value {
+        guard let gateway = lifetime.gateway else {
+            throw Failure(.unavailable, "the node has stopped")
+        }
+        do {
+            return try await SinkAdministration.run(.sink, on: gateway, body)
+        } catch {
+            let kind: Failure.Kind =
+                switch error.kind {
+                case .unavailable, .conflict: .unavailable
+                case .unknown: .outcomeUnknown
+                case .definitionInvalid, .notFinalized: .configuration
+                case .notFound, .conditionFailed, .notEmpty, .quotaExceeded: .refused
+                }
+            throw Failure(kind, error.description)
+        }
+    }
+}
