@@ -14,6 +14,7 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/bulk.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/subscriptions.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/troubleshooting.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/sinks.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/tenants.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/users.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/rules.json" suffix(, 0, )

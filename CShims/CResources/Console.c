@@ -80,6 +80,9 @@ static const apus_text_file console_files[] = {
     {"page-retained.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-retained.js" suffix(, 0)
     }},
+    {"page-sinks.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-sinks.js" suffix(, 0)
+    }},
     {"page-tenants.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-tenants.js" suffix(, 0)
     }},

@@ -57,6 +57,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped messages of {{ $labels.tenant }}: {{ $labels.reason }}."
           action: The log names the clients and the setting that applies.
+      - alert: ApusSinkBehind
+        expr: apus_sink_oldest_age_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The oldest message of sink {{ $labels.name }} is more than five minutes old."
+          action: Run apus ctl sinks show. A full queue refuses or stops publishers.
+      - alert: ApusSinkFailing
+        expr: apus_sink_partitions_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.role }} {{ $labels.name }} is retrying or blocked."
+          action: Read its last error with apus ctl sinks list or sources list.
+      - alert: ApusSinkDeadLetters
+        expr: apus_sink_dead_letters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.role }} {{ $labels.name }} has dead letters."
+          action: Read their reasons with apus ctl sinks dead-letters, then replay or purge them.
       - alert: ApusQueueNearlyFull
         expr: |
           increase(apus_events_total{event="QUEUE_NEARLY_FULL"}[15m]) > 0

@@ -7,7 +7,7 @@ import Sinks
 extension SinkService {
     /// Runs sinks and sources with the connectors for HTTP, MQTT, Kafka and PostgreSQL.
     convenience init(_ configuration: Configuration, _ assembly: NodeAssembly) {
-        self.init(SinkEnvironment(assembly, configuration.sinks, Self.makeConnector))
+        self.init(SinkEnvironment(assembly.adminGateway, assembly.environment, configuration.sinks, Self.makeConnector))
     }
 
     private static func makeConnector(_ definition: ConnectorDefinition, _ context: ConnectorContext)

@@ -2,6 +2,7 @@ import Admin
 import Base
 import Broker
 import Policy
+import SinkRuntime
 import TestKit
 import Testing
 
@@ -241,6 +242,7 @@ struct OpenAPITests {
     func responses() throws {
         let rig = try AdminRig { _ in
         } node: { options in
+            options.versions = VersionState(supported: .supported, active: .isolation)
             options.tenants.replace { table in
                 var table = table
                 table.configure(
@@ -248,6 +250,8 @@ struct OpenAPITests {
                 return table
             }
         }
+        let sinks = try rig.startSinks()
+        defer { sinks.stop() }
         let clients = [
             rig.client("plain"), rig.client("kept", isStored: true),
             rig.client("away", isStored: true),
@@ -258,7 +262,7 @@ struct OpenAPITests {
         waitUntilOffline(rig)
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
-            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges {
+            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges + Exchange.ofSinks {
                 check(exchange, rig)
                 seen.insert(exchange.operation)
             }

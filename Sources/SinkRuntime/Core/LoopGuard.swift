@@ -11,7 +11,7 @@ package struct LoopGuard: Equatable, Sendable {
         entry = Array("\(record.name)@\(String(record.number, radix: 36))".utf8)
     }
 
-    func isLooping(_ message: borrowing SinkMessage) -> Bool {
+    func isLooping(_ message: SinkMessage) -> Bool {
         var (hops, hasPassed) = (0, false)
         message.forEachUserProperty { name, value in
             guard name.elementsEqual(Self.name) else { return }

@@ -56,7 +56,7 @@ package struct ReaderCredit {
     /// Decodes a block of pushed entries, and calls `body` for each new one. The message is nil if
     /// its record is damaged. Of its ID, only the sequence number is set.
     package mutating func receive(
-        _ block: [UInt8], now: Instant, _ body: (consuming SinkMessage?, QueueReceipt) -> Void
+        _ block: [UInt8], now: Instant, _ body: (SinkMessage?, QueueReceipt) -> Void
     ) {
         patience = SinkLimits.silenceTime
         checkAt = now + patience

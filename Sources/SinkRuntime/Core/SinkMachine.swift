@@ -70,7 +70,8 @@ package struct SinkMachine {
     // MARK: Input
 
     /// The message's `expiry` counts from its `time`.
-    package mutating func add(_ message: consuming SinkMessage, _ receipt: QueueReceipt, now: Instant) {
+    package mutating func add(_ message: SinkMessage, _ receipt: QueueReceipt, now: Instant) {
+        var message = message
         let propertyBytes = message.properties.count
         guard condition?.matches(message) != false else {
             counts.filtered += 1

@@ -37,7 +37,7 @@ final class ConnectorSupervisor {
         defer { metrics.unregister() }
         while true {
             let seen = wakeup.count
-            guard !channel.isClosed, !environment.gateway.connectors.isDraining else {
+            guard !environment.isStopping else {
                 return stopPartitions(within: SinkLimits.stopTime)
             }
             var pause = SinkLimits.reviewRetry

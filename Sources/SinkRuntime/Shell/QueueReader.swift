@@ -33,7 +33,7 @@ final class QueueReader {
 
     /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are
     /// due. Throws if another reader has attached.
-    func read(_ body: (consuming SinkMessage, QueueReceipt) -> Void) throws(SinkError) {
+    func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(SinkError) {
         let now = EventLoop.clock
         var damaged: [QueueReceipt] = []
         for block in queue.channel.takePushes() {

@@ -76,8 +76,8 @@ extension SinkAdministration {
         var (messages, receipts) = ([SinkMessage](), [QueueReceipt]())
         try reader.read { letter, receipt in
             guard messages.count < limit else { return }
-            letter.removeReason()
             messages.append(letter)
+            messages[messages.count - 1].removeReason()
             receipts.append(receipt)
         }
         let isDone = try SinkQueue.append(messages, to: record, channel)

@@ -38,7 +38,8 @@ final class SinkDelivery {
         let now = EventLoop.clock
         reader.setWindow(bytes: isPaused ? 0 : min(windowBytes, run.environment.creditShare))
         let (incarnation, partition) = (run.incarnation, run.partition)
-        try reader.read { message, receipt in
+        try reader.read { entry, receipt in
+            var message = entry
             (message.id.incarnation, message.id.partition) = (incarnation, partition)
             machine.add(message, receipt, now: now)
         }

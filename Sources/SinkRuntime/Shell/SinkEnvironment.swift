@@ -11,16 +11,21 @@ package final class SinkEnvironment: Sendable {
 
     let gateway: AdminGateway
     let node: NodeEnvironment
+    let stopped = Cancellation()
     private let factory: Factory
     private let options: SinkConfiguration
     /// The number of partitions that run on this node.
     private let running = AtomicCells(count: 1)
 
-    package init(_ assembly: NodeAssembly, _ options: SinkConfiguration, _ factory: @escaping Factory) {
-        gateway = assembly.adminGateway
-        node = assembly.environment
+    package init(_ gateway: AdminGateway, _ node: NodeEnvironment, _ options: SinkConfiguration, _ factory: @escaping Factory) {
+        self.gateway = gateway
+        self.node = node
         self.options = options
         self.factory = factory
+    }
+
+    var isStopping: Bool {
+        stopped.isCancelled || !gateway.connectors.isConnected || gateway.connectors.isDraining
     }
 
     /// Each running partition's share of `SinkLimits.nodeCreditBytes`.

@@ -19,7 +19,6 @@ package final class SinkService: NodeService, Sendable {
     private let wakeup = Wakeup()
     private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
     private let started = Latch()
-    private let stopped = Cancellation()
 
     package init(_ environment: SinkEnvironment) { self.environment = environment }
 
@@ -35,7 +34,7 @@ package final class SinkService: NodeService, Sendable {
     package func reload(_ configuration: Configuration) -> ServiceReload { .unused }
 
     package func stop() {
-        stopped.cancel()
+        environment.stopped.cancel()
         started.open()
         wakeup.signal()
         Self.wake(supervisors)
@@ -51,12 +50,12 @@ package final class SinkService: NodeService, Sendable {
 
     private func run() {
         started.wait()
-        let (store, gateway) = (environment.gateway.configuration, environment.gateway.connectors)
+        let store = environment.gateway.configuration
         var known = (revision: UInt64(0), records: [StoredConnector]())
         var watched: UInt64?
         while true {
             let seen = wakeup.count
-            guard !stopped.isCancelled, gateway.isConnected, !gateway.isDraining else { return }
+            guard !environment.isStopping else { return }
             let revision = refresh(&known, from: store.snapshot)
             if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
                 watched = revision

@@ -1,6 +1,7 @@
 import Broker
 import Foundation
 import Policy
+import SinkRuntime
 import Testing
 
 /// Generates the reference part of Docs/MONITORING.md, which follows `marker`.
@@ -25,13 +26,16 @@ struct MonitoringPageTests {
 
     private static var reference: String {
         var text = "\n## Metrics\n"
+        let head = ["Metric", "Type", "Labels", "Meaning"]
+        func row(_ family: MetricFamily) -> [String] {
+            ["`apus_\(family.name)`", family.kind.rawValue, code(family.labels), family.help]
+        }
         for (title, builtIn) in MetricFamily.sections {
             let families = builtIn + services[title, default: []].map(MetricFamily.init)
-            let rows = families.map { family -> [String] in
-                ["`apus_\(family.name)`", family.kind.rawValue, code(family.labels), family.help]
-            }
-            text += table("### \(title)", ["Metric", "Type", "Labels", "Meaning"], rows)
+            text += table("### \(title)", head, families.map(row))
         }
+        let sinks = SinkMetrics.all.map(MetricFamily.init).map(row)
+        text += table("### Sinks and sources", head, sinks)
         let owners = MetricTable.memoryRows.map { ["`\($0.name)`", $0.help] }
         text += table("## Memory owners", ["`owner`", "Memory"], owners)
         let reasons = DropReason.allCases.map { ["`\($0.name)`", $0.cause.text] }

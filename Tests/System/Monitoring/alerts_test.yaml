@@ -227,3 +227,27 @@ tests:
       - expr: count by (job) (ALERTS{alertname="ApusRevocationListExpiring", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_sink_oldest_age_seconds{job="bad", instance="bad", name="a"}', values: 0+60x20}
+      - {series: 'apus_sink_oldest_age_seconds{job="good", instance="good", name="a"}', values: 3x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusSinkBehind", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_sink_partitions_failing{job="bad", instance="bad", name="a"}', values: 1x20}
+      - {series: 'apus_sink_partitions_failing{job="good", instance="good", name="a"}', values: 0x18 1x1}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusSinkFailing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_sink_dead_letters{job="bad", instance="bad", name="a"}', values: 2x20}
+      - {series: 'apus_sink_dead_letters{job="good", instance="good", name="a"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusSinkDeadLetters", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]

@@ -83,10 +83,11 @@ extension SinkEndpoint {
         (message.qos, message.retain, message.time) = (qos, sample.retain == true, request.wallTime)
         message.clientID = Array((sample.clientID ?? "sample").utf8)
         for pair in sample.userProperties ?? [] {
-            guard max(pair.name.utf8.count, pair.value.utf8.count) <= 0xFFFF else {
+            let (name, value) = (Array((pair.name ?? "").utf8), Array((pair.value ?? "").utf8))
+            guard max(name.count, value.count) <= 0xFFFF else {
                 throw .member("userProperties", "names and values of at most 65,535 bytes")
             }
-            message.appendUserProperty(name: Array(pair.name.utf8), value: Array(pair.value.utf8))
+            message.appendUserProperty(name: name, value: value)
         }
         let json =
             if let text = sample.definition { Array(text.utf8) } else {

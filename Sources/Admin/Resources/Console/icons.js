@@ -8,6 +8,7 @@ const paths = {
   device: "M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4",
   tree: "M4 3h6v4H4zM14 9h6v4h-6zM14 17h6v4h-6zM7 7v12h7M7 11h7",
   queue: "M4 6v12M9 6v12M14 12h7M18 9l3 3-3 3",
+  plug: "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4",
   building: "M3 21h18M6 21V4h12v17M10 8h4M10 12h4M12 21v-4",
   sliders: "M4 7h16M4 17h16M9 4v6M15 14v6",
   person: "M8 8a4 4 0 1 0 8 0 4 4 0 0 0-8 0M5 21c0-8 14-8 14 0",

@@ -8,6 +8,7 @@ import { messagesPage } from "./page-messages.js";
 import { overviewPage } from "./page-overview.js";
 import { groupPage, queuesPage } from "./page-queues.js";
 import { retainedPage } from "./page-retained.js";
+import { sinkPage, sinksPage } from "./page-sinks.js";
 import { tenantPage, tenantsPage } from "./page-tenants.js";
 import { tracePage } from "./page-trace.js";
 import { usersPage } from "./page-users.js";
@@ -54,6 +55,14 @@ export const pages = [
   {
     name: "group", title: "Shared group", parent: "queues",
     summary: "The members and the backlog of one shared subscription.", render: groupPage,
+  },
+  {
+    name: "sinks", title: "Sinks and sources", icon: "plug",
+    summary: "Messages that go to other systems, or come from them.", render: sinksPage,
+  },
+  {
+    name: "sink", title: "Sink or source", parent: "sinks",
+    summary: "The partitions and the dead letters of one sink or source.", render: sinkPage,
   },
   {
     name: "why", title: "Why", icon: "question", section: "Tools",

@@ -122,3 +122,36 @@ interface TraceRecord extends Payload {
 interface TraceRecords {
   records: TraceRecord[]; skipped: number; finished: boolean; unreachableNodes: number[];
 }
+
+/** The state of a sink or source, or of one of its partitions. */
+interface ConnectorProgress {
+  state: string;
+  backlog: number;
+  oldestAgeSeconds: number;
+  delivered: number;
+  lastError?: string;
+}
+
+interface ConnectorPartition extends ConnectorProgress {
+  partition: number;
+  owner?: string;
+}
+
+interface ConnectorStatus extends ConnectorProgress {
+  name: string;
+  kind: string;
+  summary: string;
+  topics: string[];
+  revision: number;
+  paused: boolean;
+  deadLetters: number;
+  partitions: ConnectorPartition[];
+  definition?: object;
+}
+
+interface DeadLetter {
+  topic: string;
+  publishedAt: number;
+  reason: string;
+  payload?: string;
+}
