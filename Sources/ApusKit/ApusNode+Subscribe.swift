@@ -73,7 +73,8 @@ extension ApusNode {
                 try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)
             }
             guard let parsed, parsed.share == .none else {
-                throw Failure(.refused, "the filter \(filter.debugDescription) is invalid or shared")
+                throw Failure(
+                    .refused, "the filter \(filter.debugDescription) is invalid or shared")
             }
         }
         let source = try await administer {

@@ -29,7 +29,8 @@ final class CustomSinkConnector: SinkConnector {
         }
         guard let custom = connectors[name] else {
             throw ConnectorFailure(
-                .configuration, "there is no connector '\(name)'; add it to Configuration.connectors")
+                .configuration,
+                "there is no connector '\(name)'; add it to Configuration.connectors")
         }
         (self.custom, self.sink, self.options, self.context) = (custom, sink, options, context)
     }
@@ -39,7 +40,8 @@ final class CustomSinkConnector: SinkConnector {
 
     func send(_ messages: ArraySlice<SinkMessage>) -> SendResult {
         let timedOut = SendResult(
-            handled: 0, failure: ConnectorFailure(.temporary, "the connector has not returned in time"))
+            handled: 0,
+            failure: ConnectorFailure(.temporary, "the connector has not returned in time"))
         // A task that ignores its cancellation must not be overtaken.
         guard result.withLock({ $0.take() }) != nil else { return timedOut }
         let batch = ConnectorBatch(
@@ -60,7 +62,9 @@ final class CustomSinkConnector: SinkConnector {
         return timedOut
     }
 
-    private static func call(_ custom: any CustomConnector, _ batch: ConnectorBatch) async -> SendResult {
+    private static func call(_ custom: any CustomConnector, _ batch: ConnectorBatch) async
+        -> SendResult
+    {
         do {
             try await custom.send(batch)
             return SendResult(handled: batch.deliveries.count)

@@ -44,7 +44,9 @@ struct NodeThread {
             log.write(.warning, warning)
         }
         addExtensions(to: &assembly.options, assembly.access)
-        let sinks = SinkEnvironment(assembly.adminGateway, assembly.environment, configuration.sinks) {
+        let sinks = SinkEnvironment(
+            assembly.adminGateway, assembly.environment, configuration.sinks
+        ) {
             [connectors = embedded.connectors] definition, context throws(ConnectorFailure) in
             try CustomSinkConnector(definition, context, among: connectors)
         }

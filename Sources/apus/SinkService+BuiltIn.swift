@@ -1,5 +1,4 @@
 import Broker
-import Connectors
 import Policy
 import SinkRuntime
 import Sinks
@@ -7,15 +6,17 @@ import Sinks
 extension SinkService {
     /// Runs sinks and sources with the connectors for HTTP, MQTT, Kafka and PostgreSQL.
     convenience init(_ configuration: Configuration, _ assembly: NodeAssembly) {
-        self.init(SinkEnvironment(assembly.adminGateway, assembly.environment, configuration.sinks, Self.makeConnector))
+        self.init(
+            SinkEnvironment(
+                assembly.adminGateway, assembly.environment, configuration.sinks, Self.makeConnector
+            ))
     }
 
-    private static func makeConnector(_ definition: ConnectorDefinition, _ context: ConnectorContext)
+    private static func makeConnector(
+        _ definition: ConnectorDefinition, _ context: ConnectorContext
+    )
         throws(ConnectorFailure) -> any Connector
     {
-        switch definition {
-        case .sink(let sink): return try BuiltInConnectors.sink(sink, context)
-        case .source(let source): return try BuiltInConnectors.source(source, context)
-        }
+        throw ConnectorFailure(.configuration, "there is no \(definition.outline.kind) connector")
     }
 }

@@ -242,7 +242,7 @@ struct OpenAPITests {
     func responses() throws {
         let rig = try AdminRig { _ in
         } node: { options in
-            options.versions = VersionState(supported: .supported, active: .isolation)
+            options.versions = .supported
             options.tenants.replace { table in
                 var table = table
                 table.configure(
@@ -262,7 +262,9 @@ struct OpenAPITests {
         waitUntilOffline(rig)
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
-            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges + Exchange.ofSinks {
+            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges
+                + Exchange.ofSinks
+            {
                 check(exchange, rig)
                 seen.insert(exchange.operation)
             }

@@ -22,7 +22,9 @@ package struct ConnectorStatus: Sendable {
     var isInForce: Bool { partitions.allSatisfy { $0.report.revision >= revision } }
 
     /// Queries all ranges at once, and then all owners. What does not respond is `unknown`.
-    static func read(_ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel)
+    static func read(
+        _ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel
+    )
         throws(SinkError) -> [ConnectorStatus]
     {
         let nodes = try channel.nodes()

@@ -20,7 +20,8 @@ package final class LocalSubscription: Sendable {
 
     /// Blocks until the routes hold on every node.
     package init(
-        _ filters: [String], tenant: TenantName, queueBytes: Int, _ administration: SinkAdministration
+        _ filters: [String], tenant: TenantName, queueBytes: Int,
+        _ administration: SinkAdministration
     ) throws(SinkError) {
         try administration.requireFinalized()
         let origin = SinkQueueID.origin(name: "$subscription", number: SecureRandom.uint64())
@@ -28,7 +29,8 @@ package final class LocalSubscription: Sendable {
         queue = SinkQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)
         let limits = QueueLimits(bytes: queueBytes, .dropOldest)
         // The queue expires when the end of this node's epoch has detached it.
-        let epoch = try queue.attach(after: SessionSummary(), limits: limits, expirySeconds: 1).epoch
+        let epoch = try queue.attach(after: SessionSummary(), limits: limits, expirySeconds: 1)
+            .epoch
         try queue.configure(filters.map { .init(sinkFilter: $0, .dropOldest) }, limits, as: epoch)
         let hasStarted = DetachedThread.start(name: "apus-subscriber") { [queue, waiting] in
             try? Self.serve(queue, epoch, waiting)

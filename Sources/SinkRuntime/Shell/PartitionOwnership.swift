@@ -36,7 +36,9 @@ final class PartitionOwnership {
     }
 
     /// `summary` is the state of the queue, or nil if its range did not respond.
-    func review(_ assignment: ConnectorAssignment, _ summary: SessionSummary?, _ candidates: [NodeID])
+    func review(
+        _ assignment: ConnectorAssignment, _ summary: SessionSummary?, _ candidates: [NodeID]
+    )
         throws(SinkError)
     {
         let now = EventLoop.clock

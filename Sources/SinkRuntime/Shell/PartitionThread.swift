@@ -69,7 +69,9 @@ struct PartitionThread {
             // Resuming then retries at once.
             if orders.isPaused { retryNow() }
             var deadline = maintain()
-            if let delivery { deadline = min(deadline, try delivery.step(isPaused: orders.isPaused)) }
+            if let delivery {
+                deadline = min(deadline, try delivery.step(isPaused: orders.isPaused))
+            }
             if let intake { deadline = min(deadline, intake.step(orders)) }
             let failure = delivery?.failure ?? intake?.failure ?? upkeep.failure
             if reported != .some(failure), !run.channel.isClosed {

@@ -65,7 +65,9 @@ struct RetainedReplay {
 
     /// A deleted topic becomes a message without a payload.
     private func read(_ topics: [[UInt8]]) throws(SinkError) -> [AdminMessage] {
-        let numbers: [UInt32?] = topics.map { channel.send(.retainedShow(record.tenant, topic: $0)) }
+        let numbers: [UInt32?] = topics.map {
+            channel.send(.retainedShow(record.tenant, topic: $0))
+        }
         var messages: [AdminMessage] = []
         for case (let topic, let response?) in zip(topics, channel.wait(for: numbers)) {
             var message = AdminMessage(topic: topic)

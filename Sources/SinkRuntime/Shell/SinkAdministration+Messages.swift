@@ -84,13 +84,15 @@ extension SinkAdministration {
         reader.finish(zip(receipts, isDone).filter(\.1).map(\.0))
         try reader.flush()
         guard !isDone.contains(false) else {
-            throw SinkError(.conflict, "\(record.subject) is full; replay the rest when it has room")
+            throw SinkError(
+                .conflict, "\(record.subject) is full; replay the rest when it has room")
         }
         return messages.count
     }
 
     /// Discards the oldest message of a partition that is paused or failing.
-    package func skip(_ stored: Versioned<StoredConnector>, partition number: Int) throws(SinkError) {
+    package func skip(_ stored: Versioned<StoredConnector>, partition number: Int) throws(SinkError)
+    {
         let partition = try status(of: [stored])[0].partitions[number]
         let queue = SinkQueue(stored.record.queues[number], channel)
         guard partition.report.isFailing || partition.report.state == .paused,

@@ -43,7 +43,9 @@ package struct SinkAdministration {
     // MARK: Changes
 
     /// Creates or replaces a definition, and returns when its routes hold on every node.
-    package func put(_ definition: ConnectorDefinition, if condition: StoredChange.Condition = .always)
+    package func put(
+        _ definition: ConnectorDefinition, if condition: StoredChange.Condition = .always
+    )
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
         try requireFinalized()
@@ -68,7 +70,9 @@ package struct SinkAdministration {
     }
 
     /// If this fails after it has stored the tombstone, the supervisors finish the deletion.
-    package func delete(_ name: String, purges: Bool, if condition: StoredChange.Condition = .always)
+    package func delete(
+        _ name: String, purges: Bool, if condition: StoredChange.Condition = .always
+    )
         throws(SinkError)
     {
         let (record, revision) = try update(name, if: condition) { old, _ throws(SinkError) in
@@ -94,7 +98,8 @@ package struct SinkAdministration {
     }
 
     private func requireEmpty(_ record: StoredConnector) throws(SinkError) {
-        let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false }
+        let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false
+        }
         guard queues.allSatisfy({ $0.summary != nil }) else { throw SinkError(.refused(.unknown)) }
         let backlog = queues.dropFirst().reduce(0) { $0 + $1.messages }
         guard backlog + queues[0].messages > 0 else { return }

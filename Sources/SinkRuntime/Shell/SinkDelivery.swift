@@ -19,7 +19,8 @@ final class SinkDelivery {
         let messages = sink.batch.messages * SinkLimits.creditBatches
         windowBytes = max(sink.batch.bytes * SinkLimits.creditBatches, SinkLimits.creditBytesMin)
         reader = QueueReader(
-            run.queue, run.epoch, window: (max(messages, SinkLimits.creditMessagesMin), windowBytes))
+            run.queue, run.epoch, window: (max(messages, SinkLimits.creditMessagesMin), windowBytes)
+        )
         let mayLoop =
             switch sink.destination {
             case .mqtt, .kafka, .republish: true
@@ -37,7 +38,7 @@ final class SinkDelivery {
     func step(isPaused: Bool) throws(SinkError) -> Instant {
         let now = EventLoop.clock
         reader.setWindow(bytes: isPaused ? 0 : min(windowBytes, run.environment.creditShare))
-        let (incarnation, partition) = (run.incarnation, run.partition)
+        let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
         try reader.read { entry, receipt in
             var message = entry
             (message.id.incarnation, message.id.partition) = (incarnation, partition)

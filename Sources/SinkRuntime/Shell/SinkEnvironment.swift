@@ -17,7 +17,10 @@ package final class SinkEnvironment: Sendable {
     /// The number of partitions that run on this node.
     private let running = AtomicCells(count: 1)
 
-    package init(_ gateway: AdminGateway, _ node: NodeEnvironment, _ options: SinkConfiguration, _ factory: @escaping Factory) {
+    package init(
+        _ gateway: AdminGateway, _ node: NodeEnvironment, _ options: SinkConfiguration,
+        _ factory: @escaping Factory
+    ) {
         self.gateway = gateway
         self.node = node
         self.options = options

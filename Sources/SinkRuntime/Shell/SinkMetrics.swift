@@ -35,7 +35,8 @@ package struct SinkMetrics {
     init(_ record: StoredConnector, in registry: ServiceMetricRegistry) {
         let labels = [record.tenant.text, record.role.rawValue, record.name]
         self.registry = registry
-        names = Self.gauges.map { ($0, labels) } + Self.outcomes.map { (Self.messages, labels + [$0]) }
+        names =
+            Self.gauges.map { ($0, labels) } + Self.outcomes.map { (Self.messages, labels + [$0]) }
         series = names.map { try? registry.register($0.metric, labels: $0.labels) }
     }
 
@@ -48,5 +49,7 @@ package struct SinkMetrics {
         }
     }
 
-    func unregister() { for name in names { registry.unregister(name.metric, labels: name.labels) } }
+    func unregister() {
+        for name in names { registry.unregister(name.metric, labels: name.labels) }
+    }
 }

@@ -204,7 +204,9 @@ struct SinkQueue {
         throws(SinkError) -> [Bool]
     {
         var isDone = messages.map { _ in false }
-        let parts = Dictionary(grouping: messages.indices) { sink.partition(of: messages[$0].topic) }
+        let parts = Dictionary(grouping: messages.indices) {
+            sink.partition(of: messages[$0].topic)
+        }
         for (partition, name) in sink.queues.enumerated() {
             guard let indices = parts[partition] else { continue }
             let results = try SinkQueue(name, channel).append(indices.map { messages[$0] })

@@ -21,12 +21,14 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
     struct Import: CtlSubcommand {
         static var configuration: CommandConfiguration {
-            .init(abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.")
+            .init(
+                abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.")
         }
 
         @Argument(help: "A YAML, JSON or mosquitto.conf file, or - for standard input.")
         var file: String
-        @Option(help: "The name, if the file has none. (default: that of the file)") var name: String?
+        @Option(help: "The name, if the file has none. (default: that of the file)") var name:
+            String?
         @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
         @OptionGroup var options: CtlOptions
 
@@ -104,7 +106,9 @@ enum ConnectorCommands<Group: ConnectorGroup> {
     }
 
     struct Delete: CtlSubcommand {
-        static var configuration: CommandConfiguration { .init(abstract: "Delete a \(Group.role).") }
+        static var configuration: CommandConfiguration {
+            .init(abstract: "Delete a \(Group.role).")
+        }
 
         @Argument var name: String
         @Flag(help: "Also if that discards queued messages or dead letters.") var purge = false
@@ -141,7 +145,8 @@ enum ConnectorCommands<Group: ConnectorGroup> {
                 return try page.list(api, path, columns)
             }
             let response = try api.send(.delete, path)
-            return CtlReport(json: response, text: "Dead letters purged: \(response.cell("purged")).")
+            return CtlReport(
+                json: response, text: "Dead letters purged: \(response.cell("purged")).")
         }
 
         private func replayAll(_ api: APIClient) throws(CtlError) -> CtlReport {

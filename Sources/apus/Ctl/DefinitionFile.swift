@@ -31,7 +31,8 @@ struct DefinitionFile {
             return
         }
         let json = try CtlError.reading {
-            try (try? JSONReader.decode(bytes)) ?? Self.json(ConfigurationFile.parse(bytes, path: path))
+            try (try? JSONReader.decode(bytes))
+                ?? Self.json(ConfigurationFile.parse(bytes, path: path))
         }
         let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
@@ -57,7 +58,10 @@ struct DefinitionFile {
 
     var preview: CtlReport {
         let items = entries.map { entry -> JSONValue in
-            ["role": .text(entry.role.rawValue), "name": .text(entry.name), "definition": entry.json]
+            [
+                "role": .text(entry.role.rawValue), "name": .text(entry.name),
+                "definition": entry.json,
+            ]
         }
         let lines = entries.map { "\($0.role) \($0.name): \($0.text)" }
         return CtlReport(

@@ -208,6 +208,26 @@ class ClusterConsoleTests(ConsoleTest):
         browser.click("Delete")
         browser.expect("No stored user found")
 
+    def test_a_sink_is_added_paused_and_deleted(self):
+        browser = self.open("Sinks and sources")
+        browser.click("Add sink")
+        browser.fill(name="relay", definition='{"topics": ["relay"], "republish": {"topic": "${payload.to}"}}')
+        browser.click("Save")
+        browser.expect("running", "table")
+        self.connect(self.node).publish("relay", MARKUP_PAYLOAD)
+        harness.wait_until(lambda: self.node.api("GET", "/sinks/relay").json["deadLetters"])
+        browser.click("Pause relay")
+        browser.expect("paused", "table")
+        browser.screenshot("sinks")
+        browser.click("relay")
+        browser.expect(MARKUP_PAYLOAD)
+        browser.screenshot("sink")
+        self.node.api("DELETE", "/sinks/relay/dead-letters")
+        browser.click("Sinks and sources")
+        browser.click("Delete relay")
+        browser.click("Delete")
+        browser.expect("This tenant has no sink.")
+
     def test_a_ban_is_added_and_lifted(self):
         browser = self.open("Bans")
         browser.click("Add ban")

@@ -89,6 +89,9 @@ class MetricsTests(harness.ClusterTest):
         self.assertAlmostEqual(self.node.metrics()[expiry], time.time() + 2 * 86400, delta=3600)
 
     def test_the_manual_lists_every_metric(self):
+        self.node.api("PUT", "/sinks/any", {"topics": ["in"], "republish": {"topic": "out"}})
+        self.addCleanup(self.node.api, "DELETE", "/sinks/any")
+        harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
         served = set(re.findall(r"^# TYPE (\w+)", self.node.request("GET", "/metrics").text, re.M))
         manual = (harness.ROOT / "Docs/MONITORING.md").read_text()
         self.assertEqual(served, set(re.findall(r"^\| `(apus_\w+)` \| (?:counter|gauge|histogram) ", manual, re.M)))

@@ -102,6 +102,9 @@ class PrometheusTests(harness.ClusterTest):
             promtool("check", "metrics", stdin=node.request("GET", "/metrics").text)
 
     def test_alerts_use_only_existing_metrics_and_reasons(self):
+        self.node.api("PUT", "/sinks/any", {"topics": ["in"], "republish": {"topic": "out"}})
+        self.addCleanup(self.node.api, "DELETE", "/sinks/any")
+        harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
         page = self.node.request("GET", "/metrics").text
         for name in set(re.findall(r"\bapus_\w+", ALERTS.read_text())):
             self.assertIn(f"# TYPE {name.removesuffix('_bucket').removesuffix('_sum')} ", page)

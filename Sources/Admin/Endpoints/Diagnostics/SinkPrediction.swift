@@ -12,7 +12,8 @@ enum SinkPrediction {
         -> [Finding]
     {
         let all = query.sink.map { [$0] } ?? request.configurationStore.snapshot.connectors
-        let matching = all.filter { $0.record.tenant == query.receiver.tenant }.compactMap { stored in
+        let matching = all.filter { $0.record.tenant == query.receiver.tenant }.compactMap {
+            stored in
             (try? ConnectorDefinition(stored.record).sink).map { (stored: stored, sink: $0) }
         }.filter { $0.sink.topics.contains { matches($0, query.topic) } }
         guard !matching.isEmpty else {

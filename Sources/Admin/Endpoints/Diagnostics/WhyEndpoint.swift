@@ -64,7 +64,9 @@ enum WhyEndpoint {
         return .json(body)
     }
 
-    private static func verdict(_ findings: [Finding], for receiver: String) -> (verdict: String, summary: String) {
+    private static func verdict(_ findings: [Finding], for receiver: String) -> (
+        verdict: String, summary: String
+    ) {
         let strongest = findings.map(\.effect).max { $0.rawValue < $1.rawValue }
         return switch strongest ?? .none {
         case .none: ("delivered", "Yes: the \(receiver) would receive this message now.")

@@ -31,7 +31,9 @@ extension ConnectorStatus {
     {
         let (reports, queues) = (partitions.map(\.report), partitions.map(\.queue))
         let worst =
-            reports.max { ($0.state.rawValue, $0.lastErrorAt) < ($1.state.rawValue, $1.lastErrorAt) }
+            reports.max {
+                ($0.state.rawValue, $0.lastErrorAt) < ($1.state.rawValue, $1.lastErrorAt)
+            }
             ?? PartitionReport()
         let counts = reports.map(\.counts).reduce(SinkCounts(), +)
         let numbers: KeyValuePairs<String, Int> = [

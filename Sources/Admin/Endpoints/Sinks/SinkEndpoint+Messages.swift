@@ -54,7 +54,9 @@ extension SinkEndpoint {
         try request.allowQuery("count")
         let record = try find(request.parameters[0], request).record
         let limit = try request.number("count", 1...Int.max) ?? .max
-        let (done, left) = try await run(request) { try $0.replayDeadLetters(of: record, limit: limit) }
+        let (done, left) = try await run(request) {
+            try $0.replayDeadLetters(of: record, limit: limit)
+        }
         return .json(["replayed": .integer(done), "remaining": .integer(left)] as JSONValue)
     }
 

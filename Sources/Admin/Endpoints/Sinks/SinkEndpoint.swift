@@ -35,7 +35,8 @@ struct SinkEndpoint {
     }
 
     /// A key of another tenant does not learn that the record exists.
-    func find(_ name: String, _ request: AdminRequest) throws(Problem) -> Versioned<StoredConnector> {
+    func find(_ name: String, _ request: AdminRequest) throws(Problem) -> Versioned<StoredConnector>
+    {
         let tenant = try request.tenantOrCluster()
         guard let found = try request.storedConfiguration().connector(role, name),
             tenant == nil || tenant == found.record.tenant
@@ -86,13 +87,16 @@ struct SinkEndpoint {
         request.audit.note(definition.record(number: 0).tenant)
         request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
         let (status, isNew) = try await run(request) { try $0.put(definition, if: condition) }
-        return .versioned(status.json(for: request), status.revision, status: isNew ? .created : .ok)
+        return .versioned(
+            status.json(for: request), status.revision, status: isNew ? .created : .ok)
     }
 
     private func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("purge")
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
-        try await run(request) { try $0.delete(request.parameters[0], purges: purges, if: condition) }
+        try await run(request) {
+            try $0.delete(request.parameters[0], purges: purges, if: condition)
+        }
         return .nothing
     }
 

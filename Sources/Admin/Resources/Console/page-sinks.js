@@ -7,7 +7,7 @@ import { el } from "./dom.js";
 import { count, dateTime, duration, plural } from "./format.js";
 import { button, checkbox, field, input } from "./forms.js";
 import { live } from "./live.js";
-import { link } from "./location.js";
+import { pageURL } from "./location.js";
 import { pagedTable, table } from "./table.js";
 import { confirmChange } from "./toast.js";
 import { badge, card, facts, mono, notice, row } from "./widgets.js";
@@ -64,7 +64,7 @@ function listCard(title, role, context) {
   const { tenant, signal } = context;
   /** @type {Column<ConnectorStatus>[]} */
   const columns = [
-    ["Name", ({ name }) => el("a", { href: link("sink", { tenant, role, name }) }, name)],
+    ["Name", ({ name }) => el("a", { href: pageURL("sink", { tenant, role, name }) }, name)],
     ["System", (one) => mono(`${one.kind} ${one.summary}`)],
     ...progressColumns,
     ["Dead letters", (one) => count(one.deadLetters), "number"],

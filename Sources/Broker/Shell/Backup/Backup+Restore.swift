@@ -17,10 +17,9 @@ extension Backup {
             cluster: NodeOptions.newClusterID, node: node, version: manifest.clusterVersion,
             process: process, now: now
         ) { loader throws(StoreError) in
-            try forEachConfigurationRow { pair throws(StoreError) in
-                try loader.put(.system, key: pair.key, value: pair.value)
-            }
-            try loadSessions(ranges.filter { $0.id.store == .inbox }.map(\.bounds), loader)
+            let origins = try loadConfiguration(loader)
+            let inbox = ranges.filter { $0.id.store == .inbox }.map(\.bounds)
+            try loadSessions(inbox, sinks: origins, loader)
             try forEachRetainedRow { pair throws(StoreError) in
                 try loader.put(.retain, key: pair.key, value: pair.value)
             }
@@ -30,20 +29,28 @@ extension Backup {
         }
     }
 
-    private func sinkOrigins() throws(StoreError) -> Set<ArraySlice<UInt8>> {
-        var configuration = StoredConfiguration()
-        try forEachConfigurationRow { pair in
-            guard pair.key.dropFirst().first == StoredKind.connector.rawValue else { return }
-            configuration.load(key: Array(pair.key.dropFirst()), value: pair.value)
+    /// Returns the origins of the sinks and sources; see `SinkQueueID`.
+    private func loadConfiguration(_ loader: StateLoader) throws(StoreError) -> Set<
+        ArraySlice<UInt8>
+    > {
+        var origins: Set<ArraySlice<UInt8>> = []
+        try forEachConfigurationRow { pair throws(StoreError) in
+            var value = pair.value
+            if var record = SystemMachine.connector(key: pair.key, value: value) {
+                origins.insert(SinkQueueID.origin(name: record.name, number: record.number)[...])
+                record.idOffset &+= 1 + SecureRandom.uint64() >> 32
+                value = value.dropLast(record.value.count) + record.value
+            }
+            try loader.put(.system, key: pair.key, value: value)
         }
-        let records = configuration.connectors.map(\.record)
-        return Set(records.map { SinkQueueID.origin(name: $0.name, number: $0.number)[...] })
+        return origins
     }
 
     /// Loads the inbox, and one route for each subscription of a persistent session.
-    private func loadSessions(_ ranges: [KeyBounds], _ loader: StateLoader) throws(StoreError) {
+    private func loadSessions(
+        _ ranges: [KeyBounds], sinks origins: Set<ArraySlice<UInt8>>, _ loader: StateLoader
+    ) throws(StoreError) {
         var inbox = InboxRestore(ranges: ranges)
-        let origins = try sinkOrigins()
         // A sink that was created or deleted during the backup may have a queue and no record.
         // Nobody would read that queue, and once full it would refuse publishers.
         func isOrphan(_ row: InboxRowReader.Row, _ record: InboxRowReader.Record?) -> Bool {

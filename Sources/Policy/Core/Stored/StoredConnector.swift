@@ -6,7 +6,7 @@ import Base
 /// ```
 ///   name:   sink/NAME or source/NAME
 ///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained)
-///           | tenant | 0 | definition
+///           | ID offset u64 | tenant | 0 | definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -26,6 +26,9 @@ package struct StoredConnector: StoredRecord {
     package let partitions: Int
     /// JSON, which the module `Sinks` reads.
     package var definition: [UInt8]
+    /// Added to the incarnation in message IDs. A restore changes it, because the restored queues
+    /// use sequence numbers again, and a destination would take new messages for duplicates.
+    package var idOffset: UInt64 = 0
     package var isPaused = false
     /// The record is a tombstone, and is removed after its queues.
     package var isDeleted = false
@@ -60,20 +63,21 @@ package struct StoredConnector: StoredRecord {
     package var value: [UInt8] {
         let flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
-        return head + tenant.bytes + [0] + definition
+        return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], definition].joined())
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
         let parts = String(decoding: key.name, as: UTF8.self).split(separator: "/")
         guard parts.count == 2, let role = Role(rawValue: String(parts[0])),
-            let end = value.dropFirst(10).firstIndex(of: 0),
-            let tenant = TenantName(String(decoding: value[10..<end], as: UTF8.self))
+            let end = value.dropFirst(18).firstIndex(of: 0),
+            let tenant = TenantName(String(decoding: value[18..<end], as: UTF8.self))
         else { return nil }
         self.init(
             role, name: String(parts[1]), tenant: tenant,
             number: UInt64(bigEndianBytes: value[...]), partitions: Int(value[8]),
             definition: Array(value[(end + 1)...]))
         guard problem == nil else { return nil }
+        idOffset = UInt64(bigEndianBytes: value[10...])
         isPaused = value[9] & 1 != 0
         isDeleted = value[9] & 2 != 0
         awaitsRetained = value[9] & 4 != 0

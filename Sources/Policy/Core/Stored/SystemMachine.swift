@@ -43,6 +43,14 @@ package final class SystemMachine: RangeMachine {
         key != [configurationTag, 0]
     }
 
+    /// The sink or source in a row of the configuration, or nil for any other row.
+    package static func connector(key: [UInt8], value: [UInt8]) -> StoredConnector? {
+        guard let key = StoredKey(bytes: key.dropFirst()), key.kind == .connector else {
+            return nil
+        }
+        return StoredConnector(key: key, value: Array(value.dropFirst(8)))
+    }
+
     /// Encodes the command that applies a batch. Its result is a `StoredOutcome`.
     package static func encode(_ batch: [StoredChange], into writer: inout ByteWriter) {
         writer.append(configurationTag)

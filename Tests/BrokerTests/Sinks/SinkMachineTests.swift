@@ -1,0 +1,85 @@
+import Base
+import SinkRuntime
+import Sinks
+import Testing
+
+@Suite("The decisions of a sink")
+struct SinkMachineTests {
+    private func machine(holding count: UInt64, expiry: UInt32? = nil) throws -> SinkMachine {
+        let json = #"{"topics": ["a"], "custom": {"name": "c"}, "batch": {"messages": 16}}"#
+        var machine = SinkMachine(try SinkDefinition(name: "s", json: Array(json.utf8)), seed: 1)
+        for sequence in 1...count {
+            var message = SinkMessage(topic: [97], payload: [])
+            (message.id.sequence, message.expiry) = (sequence, sequence == 1 ? expiry : nil)
+            machine.add(message, QueueReceipt(sequence: sequence, byteCount: 1), now: .zero)
+        }
+        return machine
+    }
+
+    @Test("only confirmed messages and stored letters finish, in order", arguments: 1...20)
+    func randomDestination(seed: Int) throws {
+        var (machine, random) = (try machine(holding: 200), SeededRandom(seed: UInt64(seed)))
+        let refused = (UInt64(1)...200).filter { _ in random.chance(percent: seed) }
+        var (now, delivered, dead, finished) = (Instant.zero, [UInt64](), [UInt64](), 0)
+        for _ in 0..<5_000 where !machine.isEmpty {
+            let outage = random.chance(percent: 30) ? ConnectorFailure(.temporary, "down") : nil
+            switch machine.next(now: now, wallTime: .zero) {
+            case .wait(let until): now = until
+            case .send(let batch):
+                let numbers = batch.map(\.id.sequence)
+                let isBad = numbers.contains(where: refused.contains)
+                let count = isBad ? 0 : outage == nil ? batch.count : random.below(batch.count)
+                delivered += numbers.prefix(count)
+                let failure = outage ?? (isBad ? ConnectorFailure(.message, "bad") : nil)
+                machine.sent(batch.count, SendResult(handled: count, failure: failure), now: now)
+            case .deadLetter(let letters):
+                if outage == nil { dead += letters.map(\.id.sequence) }
+                machine.stored(letters.map { _ in outage == nil }, failure: outage, now: now)
+            }
+            finished += machine.takeFinished().count
+            #expect(finished == delivered.count + dead.count)
+        }
+        #expect(dead == refused)
+        #expect(delivered == (1...200).filter { !refused.contains($0) })
+    }
+
+    @Test("the retry delay doubles up to 30 s, and obeys Retry-After")
+    func retries() throws {
+        var machine = try machine(holding: 1)
+        for step in 0..<10 {
+            machine.sent(1, SendResult(handled: 0, failure: .init(.temporary, "")), now: .zero)
+            let most = min(Duration.milliseconds(250 << step), .seconds(30))
+            #expect((most * 3 / 4...most).contains(machine.backoff.retryAt - .zero))
+        }
+        let busy = ConnectorFailure(.temporary, "", retryAfter: .seconds(90))
+        machine.sent(1, SendResult(handled: 0, failure: busy), now: .zero)
+        #expect(machine.backoff.retryAt == Instant.zero + .seconds(90))
+    }
+
+    @Test("a message that expires while it waits is dropped and counted")
+    func expiry() throws {
+        var machine = try machine(holding: 2, expiry: 5)
+        _ = machine.next(now: .zero, wallTime: WallTime(milliseconds: 4_999))
+        #expect(machine.takeFinished() == [])
+        _ = machine.next(now: .zero, wallTime: WallTime(milliseconds: 5_000))
+        #expect(machine.takeFinished().map(\.sequence) == [1])
+        #expect(machine.takeCounts().expired == 1)
+    }
+
+    @Test("a node replaces an owner only if it is the better one")
+    func election() {
+        let nodes = OwnerElection(queue: [1], node: NodeID(1)).rank((1...3).map { NodeID($0) })
+        func seconds(_ rank: Int, _ owner: OwnerElection.Owner?, isAble: Bool = true) -> Int? {
+            var election = OwnerElection(queue: [1], node: nodes[rank])
+            return (0..<30).first {
+                election.shouldAttach(owner, among: nodes, now: .zero + .seconds($0)) { isAble }
+            }
+        }
+        #expect((0..<3).map { seconds($0, nil) } == [0, 2, 4])
+        #expect(seconds(0, (nodes[1], true)) == 2)
+        #expect(seconds(0, (nodes[1], true), isAble: false) == nil)
+        #expect(seconds(1, (nodes[0], true)) == nil)
+        #expect(seconds(1, (nodes[0], false)) == 4)
+        #expect(seconds(0, (NodeID(9), true)) == 5)
+    }
+}
