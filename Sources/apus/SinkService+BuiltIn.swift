@@ -1,4 +1,5 @@
 import Broker
+import Connectors
 import Policy
 import SinkRuntime
 import Sinks
@@ -17,6 +18,9 @@ extension SinkService {
     )
         throws(ConnectorFailure) -> any Connector
     {
-        throw ConnectorFailure(.configuration, "there is no \(definition.outline.kind) connector")
+        switch definition {
+        case .sink(let sink): return try BuiltInConnectors.sink(sink, context)
+        case .source(let source): return try BuiltInConnectors.source(source, context)
+        }
     }
 }
