@@ -100,6 +100,10 @@ var targets: [Target] = [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Retain",
             "Policy",
         ]),
+    module("Sinks", ["Base", "MQTT", "Policy"]),
+    module(
+        "SinkRuntime",
+        ["Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "Broker", "Sinks", "CLinux"]),
 
     .target(
         name: "TestKit", dependencies: ["Base"], path: "Tests/TestKit",
@@ -143,13 +147,14 @@ var targets: [Target] = [
         name: "Simulation",
         dependencies: [
             "Base", "MQTT", "KV", "Inbox", "Retain", "Policy", "Broker", "RangeSimulation",
+            "Sinks", "SinkRuntime",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(
         "BrokerTests",
         [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Policy",
-            "Broker", "Simulation", "TestKit",
+            "Broker", "Sinks", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
     tests("TestKitTests", ["TestKit"]),
     .target(
@@ -214,7 +219,8 @@ if !coreOnly {
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "CResources",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "CResources", "Sinks",
+                "SinkRuntime",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -223,7 +229,7 @@ if !coreOnly {
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
         tests(
-            "AdminTests", ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Admin", "TestKit"]),
+            "AdminTests", ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Sinks", "SinkRuntime", "Admin", "TestKit"]),
         .target(
             name: "Integrations",
             dependencies: [
@@ -239,7 +245,7 @@ if !coreOnly {
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
         module(
             "ApusKit",
-            ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles"]),
+            ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Sinks", "SinkRuntime", "ConfigurationFiles"]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
@@ -247,7 +253,7 @@ if !coreOnly {
             name: "apus",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
-                "ConfigurationFiles", "Integrations",
+                "ConfigurationFiles", "Integrations", "Sinks", "SinkRuntime",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),

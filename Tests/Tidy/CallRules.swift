@@ -6,7 +6,7 @@ enum CallRules {
         /// The path prefixes under which the token is allowed.
         var allowed: [String] = []
         /// The ban applies only to layers below this one.
-        var belowLayer = 10
+        var belowLayer = Int.max
         /// Whether the token is banned in Tests and Perf too.
         var inTests = false
         let remedy: String
@@ -31,6 +31,8 @@ enum CallRules {
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
+        // What a loop passes to the threads of sinks once per turn.
+        "Sources/Broker/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.

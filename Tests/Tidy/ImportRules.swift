@@ -56,7 +56,7 @@ enum ImportRules {
         }
         if row.imports.contains(module) { return nil }
         if row.layer >= 8 && Layers.librariesFromLayer8.contains(module) { return nil }
-        if row.layer >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
+        if row.layer >= 10 && Layers.librariesOfExecutable.contains(module) { return nil }
         if row.layer >= 8 && Layers.librariesWithICU.contains(module) {
             if Layers.modulesWithICU.contains(name) { return nil }
             return (

@@ -31,10 +31,17 @@ enum Layers {
                 "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Retain",
                 "Inbox", "Policy",
             ]),
+        Row(module: "Sinks", layer: 7, imports: ["Base", "MQTT", "Policy"]),
         Row(
-            module: "Admin", layer: 8,
+            module: "SinkRuntime", layer: 8,
+            imports: [
+                "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "Broker", "Sinks", "CLinux",
+            ]),
+        Row(
+            module: "Admin", layer: 9,
             imports: [
                 "Base", "MQTT", "EventLoops", "Cluster", "KV", "Policy", "Broker", "CResources",
+                "Sinks", "SinkRuntime",
             ]),
         Row(
             module: "Integrations", layer: 8,
@@ -44,13 +51,14 @@ enum Layers {
             module: "ApusKit", layer: 9,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles",
+                "Sinks", "SinkRuntime",
             ]),
         Row(
-            module: "apus", layer: 9,
+            module: "apus", layer: 10,
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
                 "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
-                "Integrations",
+                "Integrations", "Sinks", "SinkRuntime",
             ]),
     ]
 
