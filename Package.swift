@@ -151,6 +151,7 @@ var targets: [Target] = [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Policy",
             "Broker", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
+    tests("SinksTests", ["Base", "Policy", "Sinks"]),
     tests("TestKitTests", ["TestKit"]),
     .target(
         name: "Checker", path: "Tests/Checker",
@@ -211,6 +212,8 @@ if !coreOnly {
     targets += [
         cShim("CCurl", links: ["curl"]),
         cShim("CYAML", links: ["yaml"]),
+        cShim("CKafka"),
+        cShim("CPostgres"),
         .target(
             name: "Admin",
             dependencies: [
@@ -232,6 +235,12 @@ if !coreOnly {
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
+        module(
+            "Connectors",
+            [
+                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
+                "CPostgres",
+            ]),
         tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
             name: "ConfigurationFiles",

@@ -68,7 +68,7 @@ def ci_steps() -> list[Step]:
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
     return [
-        setup("mosquitto", "haproxy", "examples", "cluster", "bench"),
+        setup("mosquitto", "connectors", "haproxy", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
@@ -86,7 +86,7 @@ def nightly_steps() -> list[Step]:
     minutes = {
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
-        "partitions": 20, "presence": 15, "debug-seeds": 60, "mutants": 360,
+        "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
     }
     return [
         setup("cluster"),

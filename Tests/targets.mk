@@ -70,6 +70,11 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/System/En
 	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: connector-outages
+connector-outages: ## run every kind of sink and source through outages and kills [OUTAGE_SECONDS=60]
+	Packaging/install-deps.sh --connectors
+	$(MAKE) end-to-end FILTER=connector_outages.py
+
 repair-test: ## damage the files of a running node, and check that it is rebuilt
 	VERIFY_RUNNING_NODE=1 $(MAKE) end-to-end FILTER=test_verify.py
 

@@ -29,6 +29,8 @@ struct EpollPoller {
         events = .allocate(capacity: Int(limit))
     }
 
+    var descriptor: Int32 { state.pointee.descriptor }
+
     func close() {
         System.close(state.pointee.descriptor)
         state.deallocate()

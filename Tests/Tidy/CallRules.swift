@@ -30,7 +30,7 @@ enum CallRules {
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
-        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
+        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.

@@ -39,6 +39,12 @@ enum Layers {
         Row(
             module: "Integrations", layer: 8,
             imports: ["Base", "MQTT", "Policy", "CCurl", "COpenSSL"]),
+        Row(
+            module: "Connectors", layer: 9,
+            imports: [
+                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
+                "CPostgres",
+            ]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy", "CYAML"]),
         Row(
             module: "ApusKit", layer: 9,
@@ -56,7 +62,7 @@ enum Layers {
 
     static let shims: Set<String> = [
         "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources", "CCurl", "CYAML",
-        "CCrypt",
+        "CCrypt", "CKafka", "CPostgres",
     ]
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
