@@ -156,6 +156,7 @@ var targets: [Target] = [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Policy",
             "Broker", "Sinks", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
+    tests("SinksTests", ["Base", "Policy", "Sinks"]),
     tests("TestKitTests", ["TestKit"]),
     .target(
         name: "Checker", path: "Tests/Checker",
@@ -216,6 +217,8 @@ if !coreOnly {
     targets += [
         cShim("CCurl", links: ["curl"]),
         cShim("CYAML", links: ["yaml"]),
+        cShim("CKafka"),
+        cShim("CPostgres"),
         .target(
             name: "Admin",
             dependencies: [
@@ -238,6 +241,12 @@ if !coreOnly {
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
+        module(
+            "Connectors",
+            [
+                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
+                "CPostgres",
+            ]),
         tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
@@ -253,7 +262,7 @@ if !coreOnly {
             name: "apus",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
-                "ConfigurationFiles", "Integrations", "Sinks", "SinkRuntime",
+                "ConfigurationFiles", "Integrations", "Sinks", "SinkRuntime", "Connectors",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),

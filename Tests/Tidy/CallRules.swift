@@ -30,7 +30,7 @@ enum CallRules {
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
-        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
+        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/Broker/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
         // The responses of seed nodes, passed from the startup thread to a worker.

@@ -46,6 +46,12 @@ enum Layers {
         Row(
             module: "Integrations", layer: 8,
             imports: ["Base", "MQTT", "Policy", "CCurl", "COpenSSL"]),
+        Row(
+            module: "Connectors", layer: 9,
+            imports: [
+                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
+                "CPostgres",
+            ]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy", "CYAML"]),
         Row(
             module: "ApusKit", layer: 9,
@@ -58,13 +64,13 @@ enum Layers {
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
                 "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
-                "Integrations", "Sinks", "SinkRuntime",
+                "Integrations", "Sinks", "SinkRuntime", "Connectors",
             ]),
     ]
 
     static let shims: Set<String> = [
         "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources", "CCurl", "CYAML",
-        "CCrypt",
+        "CCrypt", "CKafka", "CPostgres",
     ]
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers

@@ -44,7 +44,7 @@ final class RemoteSocket: LoopHandler {
         }
     }
 
-    var descriptor: Int32? { nil }
+    var descriptor: Int32? { loop.pollerDescriptor }
 
     /// Queues packets for the next turn.
     func write(_ encode: (inout ByteWriter) -> Void) {
