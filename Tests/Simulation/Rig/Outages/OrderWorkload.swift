@@ -6,6 +6,7 @@ import MQTT
 ///
 /// While no node or link fails, every QoS 0 message must arrive too.
 final class OrderWorkload {
+    static let topic = "order"
     private static let interval = Duration.milliseconds(400)
     private static let qos0Interval = Duration.milliseconds(8)
     private static let inFlightMax = 60
@@ -30,7 +31,7 @@ final class OrderWorkload {
                 (SteadyClient(rig, name, .publisher, isStored: true, version: version), qos))
         }
         subscribers = (0..<3).map {
-            SteadyClient(rig, "receiver-\($0)", .subscriber("order"), isStored: $0 > 0)
+            SteadyClient(rig, "receiver-\($0)", .subscriber(Self.topic), isStored: $0 > 0)
         }
     }
 
@@ -48,13 +49,13 @@ final class OrderWorkload {
         for (steady, qos) in publishers {
             steady.act(&random, &journal)
             if isDue, steady.actor.canAct, steady.client.sending.count < Self.inFlightMax {
-                steady.actor.publish("order", qos, rig.milliseconds, &journal)
+                steady.actor.publish(Self.topic, qos, rig.milliseconds, &journal)
             }
         }
         guard sendsQoS0, rig.now >= qos0Due else { return }
         qos0Due = rig.now + Self.qos0Interval
         let sender = publishers[random.below(2)].steady.actor
-        let payload = sender.publish("order", .atMostOnce, rig.milliseconds, &journal)
+        let payload = sender.publish(Self.topic, .atMostOnce, rig.milliseconds, &journal)
         journal.recordAcknowledged(payload)
     }
 

@@ -25,7 +25,9 @@ package final class OutageRun {
     private let order: OrderWorkload
     private let presence: PresenceWorkload
     private let expiry: ExpiryWorkload
-    private var expiryDue = Instant.zero
+    private let sink: SinkWorkload
+    /// When `expiry` and `sink` act next. They do not need every step.
+    private var pacedDue = Instant.zero
     private var random: SeededRandom
     private var journal = Journal()
     private var outages: [Outage.Kind] = []
@@ -52,6 +54,7 @@ package final class OutageRun {
         order = OrderWorkload(rig)
         presence = PresenceWorkload(rig, &random)
         expiry = ExpiryWorkload(rig, admin)
+        sink = SinkWorkload(rig, filter: OrderWorkload.topic)
         journal.allowsRefusals = true
     }
 
@@ -70,9 +73,11 @@ package final class OutageRun {
         if !run(for: Self.recoveryTimeMax, until: { order.isSettled }) {
             journal.fail("publishes are still unacknowledged")
         }
-        run(for: .seconds(1))
+        run(for: .seconds(2))
+        run(for: Self.recoveryTimeMax) { sink.queuedCount == 0 }
         presence.verify(&journal)
         order.verify(&journal)
+        sink.verify(&journal)
         return report()
     }
 
@@ -126,6 +131,7 @@ package final class OutageRun {
         case .shutdown: outage.stopped.forEach(shutDown)
         }
         run(for: outage.duration)
+        if service.mustServe { sink.checkProgress(&journal) }
         note("heal")
         service.recordHealing()
         (rig.severed, rig.paused) = ([], [])
@@ -198,8 +204,9 @@ package final class OutageRun {
         service.act(&random, &journal)
         order.act(&random, &journal)
         presence.act(&random, &journal)
-        guard rig.now >= expiryDue else { return }
-        expiryDue = rig.now + .milliseconds(10)
+        guard rig.now >= pacedDue else { return }
+        pacedDue = rig.now + .milliseconds(10)
+        sink.act(&journal)
         expiry.act(isQuiet: false, &random, &journal)
     }
 
@@ -211,6 +218,7 @@ package final class OutageRun {
             ("seconds", rig.milliseconds / 1_000), ("voters", rig.options.votersMax),
             ("ranges", rig.rigWorkers[0].worker.client.map.all.count),
             ("new clients checked", service.checkedCount),
+            ("sink readers", sink.epochs.count),
             ("required deliveries", journal.owedCount),
             ("required wills", presence.devices.reduce(0) { $0 + $1.requiredWills.count }),
         ]

@@ -30,6 +30,8 @@ final class ServiceChecker {
         probes = (0..<rig.options.nodes).map { NodeProbe(rig, admin, node: $0) }
     }
 
+    var mustServe: Bool { canServe && rig.now >= steadyFrom }
+
     var isWhole: Bool { probes.allSatisfy { $0.isReady && $0.subscriber.actor.isSettled } }
 
     var obstacles: [String] {
