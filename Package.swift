@@ -232,7 +232,11 @@ if !coreOnly {
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
         tests(
-            "AdminTests", ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Sinks", "SinkRuntime", "Admin", "TestKit"]),
+            "AdminTests",
+            [
+                "Base", "MQTT", "EventLoops", "Policy", "Broker", "Sinks", "SinkRuntime", "Admin",
+                "TestKit",
+            ]),
         .target(
             name: "Integrations",
             dependencies: [
@@ -254,7 +258,10 @@ if !coreOnly {
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
         module(
             "ApusKit",
-            ["Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Sinks", "SinkRuntime", "ConfigurationFiles"]),
+            [
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Sinks", "SinkRuntime",
+                "ConfigurationFiles",
+            ]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.

@@ -30,7 +30,9 @@ final class RigConsensus {
         sendBuffer.buffers = BufferExchange(bytesMin: 256)
     }
 
-    var nextDeadline: Instant { log.isIdle && snapshots.isIdle ? min(nextTick, machine.nextDeadline) : .zero }
+    var nextDeadline: Instant {
+        log.isIdle && snapshots.isIdle ? min(nextTick, machine.nextDeadline) : .zero
+    }
 
     func receive(_ block: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }

@@ -107,7 +107,8 @@ extension Worker {
     /// The other nodes must also be able to do without this one.
     package var isDrained: Bool {
         guard isDraining, sessions.count == 0, !host.clusterView.isNeeded else { return false }
-        return operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty && departures.isEmpty
+        return operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty
+            && departures.isEmpty
             || isPendingWorkFutile
     }
 

@@ -75,7 +75,8 @@ extension Worker {
         case .deliveryFinished: receiveDeliveryFinished(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
-        case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft, .nodeAlive,
+        case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
+            .nodeAlive,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break

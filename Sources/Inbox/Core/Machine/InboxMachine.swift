@@ -208,7 +208,8 @@ package final class InboxMachine: RangeMachine {
                 }
             case .proposal, .proposalResponse, .query, .queryResponse, .rangeMap, .leaseRequest,
                 .leaseGrant, .routeLease, .nodeRegistry, .ownerResyncRequest, .ownerResyncDone,
-                .entryProposal, .markedProposal, .cacheLeaseRequest, .cacheLeaseGrant, .cacheInvalidation,
+                .entryProposal, .markedProposal, .cacheLeaseRequest, .cacheLeaseGrant,
+                .cacheInvalidation,
                 .entryCommitted, .entryRefused, .leadership, .clusterView, .relayed,
                 .entriesCovered, .replicaOpened, .raft, .nodeAlive, .readRequest, .readPermit,
                 .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone, .reconfigureRequest,

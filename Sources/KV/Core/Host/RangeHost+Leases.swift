@@ -47,7 +47,9 @@ extension RangeHost {
         }
         for replica in replicas where replica.ownerResync != nil {
             advanceOwnerResync(replica)
-            if replica.ownerResync != nil { leasesDue = min(leasesDue, now + RangeLimits.ownerResyncRepeat) }
+            if replica.ownerResync != nil {
+                leasesDue = min(leasesDue, now + RangeLimits.ownerResyncRepeat)
+            }
         }
         for replica in replicas where usesReadLeases(replica) {
             fenceStalledNodes(replica)
