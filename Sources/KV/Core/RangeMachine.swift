@@ -206,6 +206,15 @@ package struct ApplyPosition: Sendable {
     /// The epoch of the node that proposed the command.
     package var epoch = LivenessEpoch(1)
 
+    /// The position of a `begin` or `fence`. In `system`, such an item can end with the time at
+    /// which the epoch that it ends was last heard. That then replaces `time`.
+    func ofEpochChange(_ item: RawSpan, _ reader: inout ByteReader) -> ApplyPosition {
+        guard let lastHeardAt = try? reader.readUInt64(item) else { return self }
+        var position = self
+        position.time = WallTime(milliseconds: lastHeardAt)
+        return position
+    }
+
     package init(
         index: UInt64, time: WallTime, version: ClusterVersion = VersionRange.supported.newest,
         term: UInt64, isLeader: Bool

@@ -35,6 +35,9 @@ struct WillDispatch {
     func endTime(on node: NodeID?, _ cause: WillCause, _ host: RangeHost, now: WallTime) -> WallTime
     {
         guard cause.lostEpoch != nil else { return cause.closedAt ?? now }
-        return startedAt
+        guard host.isClustered, let node, let endedAt = host.nodeRegistry[node]?.endedAt,
+            endedAt != .zero
+        else { return startedAt }
+        return endedAt
     }
 }

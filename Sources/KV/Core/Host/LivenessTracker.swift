@@ -29,6 +29,9 @@ struct LivenessTracker: ~Copyable {
     private var leadingSince = Instant.zero
     private var heardAt: [NodeID: Instant] = [:]
     private var proposedAt: [NodeID: Instant] = [:]
+    /// The last heartbeat of each node's live epoch, and the last contact with the previous leader.
+    private var aliveAt: [NodeID: Instant] = [:]
+    private var followedAt = Instant.zero
     /// For how long this host has run without a heartbeat from each node, as of `checkedAt`.
     private var silences: [NodeID: Duration] = [:]
     private var checkedAt = Instant.zero
@@ -44,7 +47,12 @@ struct LivenessTracker: ~Copyable {
     func isExcluded(_ node: NodeID) -> Bool { view?.excluded.contains(node) == true }
 
     /// Starts liveness tracking when this host becomes the leader of `system`.
-    mutating func beginLeading(at now: Instant) {
+    mutating func beginLeading(at now: Instant, leasedUntil: Instant) {
+        let lease = UInt64(RangeLimits.leaseTime.nanoseconds)
+        followedAt =
+            leasedUntil.nanoseconds > lease
+            ? Instant(nanoseconds: leasedUntil.nanoseconds - lease) : now
+        aliveAt = [:]
         leadingSince = now
         checkedAt = now
         silences = [:]
@@ -58,6 +66,7 @@ struct LivenessTracker: ~Copyable {
     ) -> EpochChange? {
         heardAt[node] = now
         silences[node] = .zero
+        if nodeRegistry.isAlive(node, epoch) { aliveAt[node] = now }
         if let known = nodeRegistry[node], known.epoch >= epoch { return nil }
         if view?.outside.contains(node) == true { return nil }
         return change(.begin, node, epoch, at: now)
@@ -97,6 +106,12 @@ struct LivenessTracker: ~Copyable {
             changes.append(fence)
         }
         return changes
+    }
+
+    /// The range time at which a node's live epoch was last known to run. `time` is that of `now`.
+    func lastHeard(_ node: NodeID, at now: Instant, _ time: WallTime) -> WallTime {
+        let silence = UInt64(now.nanoseconds(since: aliveAt[node] ?? followedAt)) / 1_000_000
+        return WallTime(milliseconds: time.milliseconds - min(silence, time.milliseconds))
     }
 
     /// Records an update of the node registry. The next change of any node may then be proposed

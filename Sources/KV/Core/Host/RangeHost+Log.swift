@@ -164,7 +164,8 @@ extension RangeHost {
                 let node = NodeID(try reader.readUInt64(bytes))
                 let epoch = LivenessEpoch(try reader.readUInt64(bytes))
                 observeEpoch(node, epoch, replica)
-                replica.machine.begin(node, epoch, at: replica.position, output: output)
+                let position = replica.position.ofEpochChange(bytes, &reader)
+                replica.machine.begin(node, epoch, at: position, output: output)
                 processOutput(replica)
             case .query, .message, .committed, .refused, .leadership, .permit, .ownerResync,
                 .checkpointRequest, .replacement:
@@ -302,7 +303,8 @@ extension RangeHost {
         let epoch = LivenessEpoch(try reader.readUInt64(bytes))
         replica.lanes.fence(node, through: epoch)
         if node == address.node { homeChanges += 1 }
-        replica.machine.fence(node, through: epoch, at: replica.position, output: output)
+        let position = replica.position.ofEpochChange(bytes, &reader)
+        replica.machine.fence(node, through: epoch, at: position, output: output)
         processOutput(replica)
     }
 }

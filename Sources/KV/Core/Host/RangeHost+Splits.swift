@@ -239,7 +239,9 @@ extension RangeHost {
             reportSoon()
             beginGranting(replica)
             beginOwnerResync(replica)
-            if replica.descriptor.id == .system { liveness.beginLeading(at: now) }
+            if replica.descriptor.id == .system {
+                liveness.beginLeading(at: now, leasedUntil: replica.lease.until)
+            }
         }
         if update.isHere, let endedEpoch { fence(address.node, through: endedEpoch, in: replica) }
         if update.isHere {

@@ -71,7 +71,7 @@ extension RangeReplica {
         let isDist = descriptor.id.store == .dist
         let requests = isDist ? (draft.isEmpty ? 0 : queries.batches) : queries.new.count
         let delays = queries.pacer.delays(
-            requests: isLeading ? requests : 0, bytes: isDist ? draft.count : 0, nodes: nodes,
+            requests: isLeading ? requests : 0, bytes: isDist ? draft.bytes.count : 0, nodes: nodes,
             now: now, wallTime: wallTime)
         if !delays { queries.batches = 0 }
         return delays

@@ -40,6 +40,8 @@ package struct NodeRegistry: Equatable, Sendable {
         package var versions: VersionRange?
         /// Whether `versions` was registered in `epoch`. A new epoch may run another release.
         package var areVersionsCurrent = false
+        /// When the epoch `ended` was last heard. Zero before `ClusterVersion.isolation`.
+        package var endedAt = WallTime.zero
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -126,12 +128,15 @@ package struct NodeRegistry: Equatable, Sendable {
     }
 
     /// Starts an epoch. Returns false if it has already started or the node is gone.
-    mutating func begin(_ node: NodeID, _ epoch: LivenessEpoch, at position: UInt64) -> Bool {
+    mutating func begin(
+        _ node: NodeID, _ epoch: LivenessEpoch, at position: UInt64, time: WallTime = .zero
+    ) -> Bool {
         if let known = nodes[node], known.epoch >= epoch || known.standing == .gone {
             return false
         }
         guard makeRoom(for: node) else { return false }
         change(node, at: position) {
+            if !$0.isOver { $0.endedAt = time }
             $0.epoch = epoch
             $0.isOver = false
             $0.areVersionsCurrent = false
@@ -141,11 +146,14 @@ package struct NodeRegistry: Equatable, Sendable {
 
     /// Fences a node's epochs up to `epoch`. Returns false if there was nothing to fence. A node
     /// with status `left` becomes `gone`.
-    mutating func end(_ node: NodeID, through epoch: LivenessEpoch, at position: UInt64) -> Bool {
+    mutating func end(
+        _ node: NodeID, through epoch: LivenessEpoch, at position: UInt64, time: WallTime = .zero
+    ) -> Bool {
         if epoch == Self.allEpochs { return expel(node, at: position) }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
         change(node, at: position) {
             $0.isOver = true
+            $0.endedAt = time
             if $0.standing == .left { $0.standing = .gone }
         }
         return true
@@ -309,8 +317,9 @@ package struct NodeRegistry: Equatable, Sendable {
 ///                  zone, if flag 4 is set: length u16, text
 ///                  name, if flag 8 is set: length u16, text
 ///                  versions, if flag 16 is set: oldest u8, newest u8
+///                  ended at, if flag 64 is set: u64
 ///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name, 16 has versions,
-///                  32 they were registered in this epoch
+///                  32 they were registered in this epoch, 64 has an end time
 /// ```
 extension NodeRegistry {
     package static let formatVersion: UInt8 = 1
@@ -349,13 +358,15 @@ extension NodeRegistry.Node {
         writer.append(bigEndian: epoch.rawValue)
         let texts: UInt8 = (zone.isEmpty ? 0 : 4) | (name.isEmpty ? 0 : 8)
         let versionFlags: UInt8 = (versions == nil ? 0 : 16) | (areVersionsCurrent ? 32 : 0)
-        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | texts | versionFlags)
+        let fields = texts | versionFlags | (endedAt == .zero ? 0 : 64)
+        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | fields)
         writer.append(standing.rawValue)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
         if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
         if !name.isEmpty { writer.append(lengthPrefixed16: Array(name.utf8)) }
         versions?.encode(into: &writer)
+        if endedAt != .zero { writer.append(bigEndian: endedAt.milliseconds) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -373,6 +384,7 @@ extension NodeRegistry.Node {
         if flags & 8 != 0 { name = try reader.readName(bytes) }
         if flags & 16 != 0 { versions = try VersionRange(bytes, reader: &reader) }
         areVersionsCurrent = flags & 32 != 0
+        if flags & 64 != 0 { endedAt = WallTime(milliseconds: try reader.readUInt64(bytes)) }
     }
 }
 

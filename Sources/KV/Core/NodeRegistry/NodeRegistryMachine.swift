@@ -28,14 +28,18 @@ package final class NodeRegistryMachine: RangeMachine {
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
     ) {
-        change(output) { $0.begin(node, epoch, at: position.index) }
+        change(output) { $0.begin(node, epoch, at: position.index, time: endTime(position)) }
     }
 
     package func fence(
         _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition,
         output: MachineOutput
     ) {
-        change(output) { $0.end(node, through: epoch, at: position.index) }
+        change(output) { $0.end(node, through: epoch, at: position.index, time: endTime(position)) }
+    }
+
+    private func endTime(_ position: ApplyPosition) -> WallTime {
+        position.version >= .isolation ? position.time : .zero
     }
 
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {
