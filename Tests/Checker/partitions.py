@@ -150,6 +150,8 @@ class Round:
                     time.sleep(1)
                 for node in ready:
                     self.check_status(node, ready)
+                if len(self.cut.ways) == 1:
+                    self.check_restart(ready)
         finally:
             healed = time.monotonic()
             self.cluster.await_whole()
@@ -172,9 +174,8 @@ class Round:
             time.sleep(min(left, 1))
             if (found := self.ready()) != ready:
                 ready, seconds = found, time.monotonic() - began
-        # Without one, fewer nodes may serve if they reach a quorum through other nodes.
         has_majority = any(map(self.cut.connects, itertools.combinations(self.nodes, self.quorum)))
-        if (has_majority and len(ready) < self.quorum) or not self.cut.connects(ready):
+        if ((has_majority or ready) and len(ready) < self.quorum) or not self.cut.connects(ready):
             raise Failure(f"the ready nodes {names(ready)} are not a fully connected majority")
         return ready, seconds
 
@@ -189,6 +190,14 @@ class Round:
                 raise Failure(f"a new client of {state} node {node.name}: {outcome}")
         if (found := self.ready()) != ready:
             raise Failure(f"the ready nodes changed from {names(ready)} to {names(found)}")
+
+    def check_restart(self, ready: list[Node]) -> None:
+        """A node that starts with its link broken refuses clients too, and displaces nobody."""
+        node = self.cluster.besides(*ready)[0]
+        node.end(signal.SIGTERM)
+        node.start()
+        holds_within(SETTLING_SECONDS, lambda: try_client(node) == "refused")
+        self.check_service(ready)
 
     def check_status(self, node: Node, ready: list[Node]) -> None:
         """A node that the majority cannot reach at all looks dead, so its links need not be named."""
@@ -226,7 +235,7 @@ def run_cluster(count: int, cuts: list[Cut], options: argparse.Namespace) -> Non
     except Unavailable as reason:
         sys.exit(f"FAILED: {reason}")
     work, has_failed = pathlib.Path(tempfile.mkdtemp(prefix="apus-partitions-")), False
-    settings = {"cluster.voters": count, "pinLoops": "false"}
+    settings = {"cluster.voters": options.voters, "pinLoops": "false"}
     try:
         with contextlib.closing(Cluster(work, count, random.Random(options.seed), settings, network)) as cluster:
             for cut in cuts:
@@ -261,6 +270,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=6, choices=range(2, 17), metavar="2..16", help="clusters at once")
     parser.add_argument("--hold", type=float, default=4, help="seconds for which the majority must stay the same")
+    parser.add_argument("--voters", type=int, default=3, choices=(3, 5, 7), help="cluster.voters")
     parser.add_argument("--cut", action="append", help="only this cut; may be repeated")
     parser.add_argument("--nodes", type=int, default=3, choices=(3, 5, 7), help="with --cut")
     options = parser.parse_args()

@@ -75,6 +75,32 @@ struct ConnectivityTests {
         }
     }
 
+    @Test("two connected nodes are no majority of five voters, even if they reach a third")
+    func minority() {
+        let nodes = Self.ids(1...5)
+        for (voters, count) in [(3, 2), (5, 0)] {
+            let chosen = ServingMajority.choose(
+                among: Set(nodes.prefix(3)), without: [BrokenLink(from: nodes[0], to: nodes[1])],
+                in: Self.registry(alive: nodes), systemVoters: Array(nodes.prefix(voters)))
+            #expect(chosen.count == count)
+        }
+    }
+
+    @Test("a stop that ends a quorum waits while sessions change, but not for ever")
+    func stopDelay() {
+        for (step, expected) in [
+            (0, [true, false, false, false]), (1, [true, true, true, false]),
+        ] {
+            var delay = StopDelay()
+            let waits = (0...3).map { (second: Int) in
+                delay.review(
+                    .quorum(commits: UInt64(second * step)), isStopping: second > 0,
+                    at: .seconds(second))
+            }
+            #expect(waits == expected)
+        }
+    }
+
     @Test("without reports of the others, no link counts as broken")
     func earlierRelease() {
         let own = LinkReport(node: NodeID(1), heard: Self.ids(2...3))

@@ -220,16 +220,21 @@ package final class Node {
         adminGateway.completeInit()
     }
 
-    /// Starts accepting clients once the ranges respond.
+    /// Returns once the ranges respond and clients are accepted. A node that a broken link keeps
+    /// from serving opens its listeners earlier, to refuse clients with a reason code.
     private func open(after readiness: Readiness, _ options: NodeOptions) throws(LoopError) {
         adminGateway.abandonOnCancellation(readiness)
-        if let search = options.search, let plan = options.cluster {
-            search.run(plan, until: readiness, waking: group.handles[0], notice: options.notice)
-        }
-        readiness.wait()
-        do throws(LoopError) {
+        func wait(for latch: Latch) throws(LoopError) {
+            if let search = options.search, let plan = options.cluster {
+                search.run(plan, until: latch, waking: group.handles[0], notice: options.notice)
+            }
+            latch.wait()
             if options.isStartCancelled { throw .cannotStart(reason: "the start was cancelled") }
+        }
+        do throws(LoopError) {
+            try wait(for: readiness.mayListen)
             try group.open()
+            try wait(for: readiness.gate)
         } catch {
             group.stop()
             group.join()

@@ -4,7 +4,10 @@ import Base
 final class Readiness: Sendable {
     private let passed = AtomicCells(count: 1)
     private let workers: Int
-    private let gate: Latch
+    /// Opens when the barrier is complete or abandoned.
+    let gate: Latch
+    /// Opens with the barrier, or earlier if the node should refuse clients with a reason code.
+    let mayListen = Latch()
 
     init(workers: Int) {
         self.workers = workers
@@ -13,16 +16,18 @@ final class Readiness: Sendable {
 
     /// Called once by each worker.
     func pass() {
-        if passed.add(0, 1) + 1 == UInt64(workers) { gate.open() }
+        if passed.add(0, 1) + 1 == UInt64(workers) { open() }
     }
 
     var isComplete: Bool { passed.acquire(0) == UInt64(workers) }
 
     /// Ends the wait although not every worker has passed.
-    func abandon() { gate.open() }
+    func abandon() { open() }
 
-    /// Whether the barrier is complete or abandoned.
-    var isOver: Bool { gate.hasOpened }
+    private func open() {
+        gate.open()
+        mayListen.open()
+    }
 
     func wait() { gate.wait() }
 }

@@ -23,18 +23,18 @@ final class SeedSearch: Sendable {
     /// Blocks the calling thread. Posts an empty message to `worker` when there is something to
     /// `take`.
     func run(
-        _ plan: ClusterLinks, until readiness: Readiness, waking worker: LoopHandle,
+        _ plan: ClusterLinks, until end: Latch, waking worker: LoopHandle,
         notice: (String) -> Void
     ) {
-        while !readiness.isOver {
+        while !end.hasOpened {
             // Names often do not resolve until their nodes run.
             let addresses = NodeOptions.lookUp(seeds, besides: plan.options.address) { _ in }
                 .addresses
             do {
                 let responses = try SeedShell.ask(
                     addresses, plan, kind: MessageKind.linked.rawValue, for: .all,
-                    within: Self.roundTime, isCancelled: { readiness.isOver }, notice: { _ in })
-                if readiness.isOver { return }
+                    within: Self.roundTime, isCancelled: { end.hasOpened }, notice: { _ in })
+                if end.hasOpened { return }
                 let others = responses.filter { $0.cluster == plan.cluster && $0.node != plan.node }
                 found.withLock { $0 = others }
                 _ = worker.post([])

@@ -141,6 +141,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
             storePort: storePort)
         worker.sendBuffer.buffers = options.store?.buffers
+        worker.draining.isStarting = options.store != nil && options.cluster != nil
         followSinks()
         // Wait until all workers are loaded, because once the node's epoch has begun, other nodes
         // rely on each of them.
@@ -396,6 +397,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.beats?.beat(loop.worker)
         if !isReady, worker.isReady, options.configurationStore.isCurrent {
             isReady = true
+            worker.draining.isStarting = false
             options.readiness?.pass()
         }
         if isLeaving { leaveIfPossible() }
@@ -536,6 +538,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         {
             nextNotice = loop.now + .seconds(5)
             options.notice("not serving yet: waiting for \(obstacle)")
+        }
+        if !isReady, worker.host.clusterView.excluded.contains(options.node) {
+            options.readiness?.mayListen.open()
         }
         if worker.isDraining, loop.now >= nextNotice {
             nextNotice = loop.now + .seconds(5)

@@ -25,9 +25,9 @@ struct BrokenLinkTests {
             pass(seconds: 1)
         }
 
-        func pass(seconds: Int) {
+        func pass(seconds: Int, with others: [RigClient] = []) {
             let end = rig.now + .seconds(seconds)
-            #expect(rig.settle(clients, 100_000) { rig.now >= end })
+            #expect(rig.settle(clients + others, 100_000) { rig.now >= end })
         }
 
         func worker(_ node: Int) -> Worker<RigPort> { rig.rigWorkers[node].worker }
@@ -107,6 +107,42 @@ struct BrokenLinkTests {
         #expect(cluster.worker(2).isDrained)
     }
 
+    @Test("when the nodes stop one by one, the wills of the last one are postponed too")
+    func lastWills() {
+        let cluster = Cluster(3)
+        let rig = cluster.rig
+        let (watcher, devices) = (RigClient(rig, "watcher"), ["a", "b"].map { RigClient(rig, $0) })
+        for device in devices {
+            device.connect(to: 2) {
+                $0.keepAlive = 4
+                $0.will = WillMessage(
+                    topic: Array("will".utf8), payload: $0.clientID, qos: .atLeastOnce,
+                    retain: false)
+            }
+        }
+        watcher.connect(to: 0, cleanStart: false, expirySeconds: 600)
+        _ = watcher.subscribe(["will"], qos: .atLeastOnce)
+        cluster.pass(seconds: 1, with: devices + [watcher])
+        for node in 0...2 {
+            #expect(devices[0].isConnected == (node < 2) && cluster.clients[2].isConnected)
+            cluster.worker(node).drain()
+            rig.beginShutdown(node)
+            let worker = cluster.worker(node)
+            #expect(
+                rig.settle(cluster.clients + devices + [watcher], 100_000) {
+                    worker.isDrained && !worker.host.leadsForOthers
+                })
+            cluster.pass(seconds: node == 0 ? 1 : 0, with: devices)
+            rig.kill(node, losesPower: false)
+        }
+        (0...2).forEach(rig.revive)
+        #expect(rig.run(100_000) { rig.isServing(0) })
+        devices[0].connect(to: 0)
+        watcher.connect(to: 0, cleanStart: false, expirySeconds: 600)
+        cluster.pass(seconds: 9, with: devices + [watcher])
+        #expect(watcher.received.map(\.payload) == ["b"])
+    }
+
     @Test("a stopping node waits for a voter that is catching up, which is not ready until then")
     func catchUp() {
         let cluster = Cluster(3)
@@ -115,8 +151,8 @@ struct BrokenLinkTests {
         cluster.pass(seconds: 4)
         stopping.drain()
         // The node is heard, but gets no entries.
-        rig.severed = [Rig.Direction(from: 0, to: 2), Rig.Direction(from: 1, to: 2)]
         rig.revive(2)
+        rig.severed = [Rig.Direction(from: 0, to: 2), Rig.Direction(from: 1, to: 2)]
         stopping.sendNodeRegistry(to: NodeID(3))
         for block in stopping.sendBuffer.blocks where block.address.node == NodeID(3) {
             cluster.worker(2).mail(block.bytes.bytes, from: stopping.address)

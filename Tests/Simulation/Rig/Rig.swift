@@ -275,7 +275,7 @@ package final class Rig {
     }
 
     /// Starts a graceful shutdown, in which the node transfers its leaderships.
-    func beginShutdown(_ node: Int) {
+    package func beginShutdown(_ node: Int) {
         consensus[node].beginShutdown()
         isMoving = true
     }

@@ -8,6 +8,10 @@ extension Worker {
     /// Records that messages to `node` now go to its process with this epoch. Called when a link to
     /// that process opens, or when the log shows that the epoch has begun.
     package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
+        // An excluded node keeps running after its fence, so its link may reopen.
+        if let known = host.nodeRegistry[node], known.ended >= epoch, cluster.isLost(node) {
+            return
+        }
         if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
     }
 

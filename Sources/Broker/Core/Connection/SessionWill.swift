@@ -7,8 +7,8 @@ struct SessionWill {
     private(set) var message: WillMessage?
     /// The client sent no client id, so it is assigned a different one on each connection.
     private var hasAssignedID = false
-    /// The node is closing the connection because the node is shutting down or being drained.
-    private var isClosedByDrain = false
+    /// The node is closing the connection for a shutdown or a drain.
+    private(set) var isClosedByDrain = false
 
     mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
         self.message = message

@@ -245,7 +245,8 @@ extension Worker {
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if draining.isActive, settings.noWillWhenServerShuttingDown == true {
+        let isShutdown = draining.isActive || session.pointee.cold?.will.isClosedByDrain == true
+        if isShutdown, settings.noWillWhenServerShuttingDown == true {
             if let will = session.pointee.cold?.will.message {
                 dropWill(will, .willSuppressed, session)
             }

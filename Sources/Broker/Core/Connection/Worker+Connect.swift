@@ -174,6 +174,9 @@ extension Worker {
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
         let name = sessionName(session)
+        if draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
+            return rejectAtAdmission(.serverUnavailable, DrainController.majorityStops, session)
+        }
         if host.hasUnreachablePeers,
             let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
             host.clusterView.lacksQuorum(range)

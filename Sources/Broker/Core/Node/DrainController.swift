@@ -7,16 +7,25 @@ import Policy
 ///
 /// Owned by one worker. It scans the session table once, at the rate that all workers of the node
 /// share (`NodeLimits.drainRate`).
+///
+/// A will can be postponed only while its range has a quorum. When the nodes of a cluster are
+/// stopped one by one, those that remain therefore drain their clients with wills as soon as a stop
+/// is about to end that quorum. The stopping node waits for them: see `StopDelay`.
 struct DrainController {
     static var partitioned: EventCause {
         EventCause("the node is cut off from the cluster's majority")
     }
-    /// The connections that a partitioned node closes per turn. It ignores the drain rate, because
-    /// its clients get no service until they have moved.
+    static var majorityStops: EventCause { EventCause("the cluster's majority is stopping") }
+    /// The connections closed per turn when the node has lost the majority, or is about to. The
+    /// drain rate does not apply, because the clients get no service while they wait.
     private static let closesPerTurn = 1_024
 
     /// Whether a partition keeps the node from serving.
     private(set) var service = ClusterView.Service.serving
+    /// The worker has not been ready yet. Its listeners are open only if the node is excluded.
+    var isStarting = false
+    /// The inbox keys whose sessions can soon no longer be changed. At most one entry per range.
+    private var endingKeys: [KeyBounds] = []
     /// The process is shutting down. This never becomes false again.
     private(set) var isStopping = false
     /// An operator has drained the node: it redirects its clients and keeps running.
@@ -31,6 +40,7 @@ struct DrainController {
     private var serversExpireAt = Instant.zero
 
     var isActive: Bool { isStopping || isOutOfService }
+    var closesAll: Bool { isActive || service == .closing }
 
     /// A stopping node leaves the gossip and learns no new addresses, so `servers` is final.
     mutating func beginShutdown(redirectingTo servers: [String]) {
@@ -56,6 +66,22 @@ struct DrainController {
         service = wanted
     }
 
+    /// Finds the sessions whose quorum ends when the stopping nodes exit.
+    mutating func reviewQuorums(_ view: ClusterView, _ map: RangeMap, now: Instant) {
+        let endsAll = map[.system].contains(where: view.isLosingQuorum)
+        let keys = endsAll ? [.all] : map[.inbox].filter(view.isLosingQuorum).map(\.bounds)
+        guard keys != endingKeys else { return }
+        (endingKeys, cursor, nextDeadline) = (keys, 0, now)
+    }
+
+    /// Whether a session has a will that could not be postponed any more after the current stops.
+    @inline(__always)
+    func mustPostponeWill(of session: SessionHandle, key: @autoclosure () -> [UInt8]) -> Bool {
+        guard !endingKeys.isEmpty, session.pointee.cold?.will.message != nil else { return false }
+        let key = key()
+        return endingKeys.contains { $0.contains(key) }
+    }
+
     /// Returns the Server Reference for a client, or nil if no other node advertises an address.
     /// `turn` spreads clients over the nodes. `findServers` is called when the cache has expired.
     mutating func serverReference(
@@ -68,16 +94,17 @@ struct DrainController {
         return servers.isEmpty ? nil : PeerDirectory.reference(servers, client: turn)
     }
 
-    /// Returns the index of the next session to close, or nil if none is due now.
+    /// Returns the index of the next session to close, or nil if none is due now. Unless
+    /// `closesAll` is true, the caller closes it only if `mustPostponeWill` says so.
     @inline(__always)
     mutating func nextSession(
         in sessions: borrowing LocalSessionTable, _ overload: borrowing OverloadController,
         now: Instant
     ) -> Int32? {
         nextDeadline = .distantFuture
-        guard isActive || service == .closing else { return nil }
+        guard closesAll || !endingKeys.isEmpty else { return nil }
         while cursor < sessions.cellCount {
-            guard let session = sessions.session(at: cursor), mustClose(session.pointee.phase)
+            guard let session = sessions.session(at: cursor), mayClose(session)
             else {
                 cursor += 1
                 continue
@@ -95,7 +122,7 @@ struct DrainController {
     private mutating func mayCloseAnother(_ overload: borrowing OverloadController, now: Instant)
         -> Bool
     {
-        guard service == .closing else {
+        guard service == .closing || !endingKeys.isEmpty else {
             return overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
         }
         closedInTurn = (closedInTurn + 1) % Self.closesPerTurn
@@ -103,7 +130,9 @@ struct DrainController {
     }
 
     /// A node that keeps running waits for the CONNECT of a new connection, to redirect it.
-    private func mustClose(_ phase: SessionPhase) -> Bool {
-        phase != .closing && (isStopping || phase != .awaitsConnect)
+    private func mayClose(_ session: SessionHandle) -> Bool {
+        let phase = session.pointee.phase
+        return phase != .closing && (isStopping || phase != .awaitsConnect)
+            && (closesAll || session.pointee.cold?.will.message != nil)
     }
 }

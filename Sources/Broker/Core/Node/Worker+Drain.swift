@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import Policy
 
 /// Graceful shutdown of a node. Closes every connection in an orderly way at the node's drain rate,
@@ -29,6 +30,7 @@ extension Worker {
         let delaysRestart = host.isOver && view.outside.contains(address.node) && !isDraining
         if host.isOver, !delaysRestart { port.nodeWasFenced() }
         draining.setService(delaysRestart ? .closing : view.service, now: now)
+        draining.reviewQuorums(view, client.map, now: now)
     }
 
     private func otherServers() -> [String] {
@@ -70,10 +72,15 @@ extension Worker {
     /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
     /// [MQTT5 4.11].
     private func disconnectForDrain(_ session: SessionHandle) {
+        let isMajorityStopping = draining.mustPostponeWill(
+            of: session, key: InboxKeys.routingKey(sessionName(session)))
+        guard draining.closesAll || isMajorityStopping else { return }
         // A partition is a failure, so it does not postpone the will.
-        if draining.isActive { session.pointee.cold?.will.recordDrain() }
-        let cause = draining.isActive ? nil : DrainController.partitioned
-        guard session.pointee.phase == .live,
+        if draining.isActive || isMajorityStopping { session.pointee.cold?.will.recordDrain() }
+        let outage =
+            isMajorityStopping ? DrainController.majorityStops : DrainController.partitioned
+        let cause = draining.isActive ? nil : outage
+        guard session.pointee.phase == .live, !isMajorityStopping,
             let reference = serverReference(for: session, turn: Int(session.index))
         else {
             return disconnect(

@@ -71,6 +71,8 @@ extension Worker {
             rejectAtAdmission(.serverUnavailable, EventCause("the node is stopping"), session)
         } else if draining.service != .serving {
             rejectAtAdmission(.serverUnavailable, DrainController.partitioned, session)
+        } else if draining.isStarting {
+            rejectAtAdmission(.serverUnavailable, EventCause("the node is starting"), session)
         } else if draining.isOutOfService {
             turnAway(session)
         } else if session.pointee.flags.contains(.tooFast) {

@@ -4,8 +4,8 @@ import Base
 /// node when they change (`clusterView`).
 ///
 /// ```
-///   service u8 | flags u8 | outside, excluded, unreachable, detoured, lagging, stopping, senders
-///   and receivers of the broken links: count u16, node u64 each
+///   service u8 | flags u8 | outside, excluded, unreachable, detoured, lagging, stopping, absent
+///   after the stop, senders and receivers of the broken links: count u16, node u64 each
 ///   flags: 1 is catching up, 2 is needed
 /// ```
 /// It never leaves the node and has no version. All lists are sorted, and may include this node.
@@ -22,8 +22,7 @@ package struct ClusterView: Equatable, Sendable {
     package var service = Service.serving
     /// Whether this node's voters are too far behind for it to be ready.
     package var isCatchingUp = false
-    /// Whether this node must delay its stop, because a range would have to wait for a voter that
-    /// is catching up.
+    /// Whether this node must delay its stop: see `StopDelay`.
     package var isNeeded = false
     /// The nodes that are not in the serving majority now. No epoch of theirs begins.
     package var outside: [NodeID] = []
@@ -35,6 +34,8 @@ package struct ClusterView: Equatable, Sendable {
     package var detoured: [NodeID] = []
     package var lagging: [NodeID] = []
     package var stopping: [NodeID] = []
+    /// While nodes are stopping: those, and the members that are already down.
+    package var absentAfterStop: [NodeID] = []
     /// The lasting broken links between running nodes.
     package var brokenLinks: [BrokenLink] = []
 
@@ -46,6 +47,13 @@ package struct ClusterView: Equatable, Sendable {
         return missing > 0 && 2 * missing >= range.voters.count
     }
 
+    /// Whether a range has its quorum only until the stopping nodes have exited.
+    package func isLosingQuorum(_ range: RangeDescriptor) -> Bool {
+        let absent = range.voters.filter(absentAfterStop.contains)
+        let down = absent.count { !stopping.contains($0) }
+        return 2 * absent.count >= range.voters.count && 2 * down < range.voters.count
+    }
+
     /// Whether a node could not fully replace another that fails.
     package func isImpaired(_ node: NodeID) -> Bool {
         outside.contains(node) || lagging.contains(node) || stopping.contains(node)
@@ -54,7 +62,8 @@ package struct ClusterView: Equatable, Sendable {
     package func encode(into writer: inout ByteWriter) {
         writer.append(service.rawValue)
         writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0))
-        for nodes in [outside, excluded, unreachable, detoured, lagging, stopping] {
+        for nodes in [outside, excluded, unreachable, detoured, lagging, stopping, absentAfterStop]
+        {
             writer.append(nodeList: nodes)
         }
         writer.append(nodeList: brokenLinks.map(\.from))
@@ -75,6 +84,7 @@ package struct ClusterView: Equatable, Sendable {
         detoured = try reader.readNodeList(bytes)
         lagging = try reader.readNodeList(bytes)
         stopping = try reader.readNodeList(bytes)
+        absentAfterStop = try reader.readNodeList(bytes)
         let senders = try reader.readNodeList(bytes)
         brokenLinks = zip(senders, try reader.readNodeList(bytes)).map(BrokenLink.init)
     }

@@ -6,7 +6,7 @@ import Base
 ///   heartbeats -> LinkTable -> LinkGraph -> detours for consensus frames
 ///                                        -> ServingMajority -> ExclusionTable -> fences
 ///                                                           -> OutageWatch    -> clients
-///   local voters -> CatchUpWatch -> readiness, tolerated failures, the delay of a stop
+///   local voters -> CatchUpWatch -> readiness, tolerated failures, StopDelay
 /// ```
 /// Nothing here affects safety: a wrong view can only close clients, move leaders, or propose a
 /// fence, which the log decides. Owned by a `ConsensusMachine`, and bounded by its peers.
@@ -16,14 +16,14 @@ final class Connectivity {
         /// Whether most voters of `system` are reachable, and most voters of every local range.
         var hasSystem: Bool
         var hasAll: Bool
-        /// See `ClusterView.isNeeded`.
-        var needThisNode: Bool
+        var need: StopDelay.Need
     }
 
     var links = LinkTable()
     var catchUp = CatchUpWatch()
     private var exclusions = ExclusionTable()
     private var outage = OutageWatch()
+    private var stopDelay = StopDelay()
     /// Nil until the first review.
     private(set) var view: ClusterView?
     /// The time that the cluster loop had run at the last review. All other times are on this
@@ -32,9 +32,9 @@ final class Connectivity {
     private var unreachableSince: [NodeID: Duration] = [:]
     private var fencesFrom = Duration.zero
     private var disturbedUntil = Duration.zero
-    /// When no link was broken, when the node was not stopping, and when its report last changed.
+    /// When no link was broken, and when the stopping nodes and this node's report last changed.
     private var intactAt = Duration.zero
-    private var stayingAt = Duration.zero
+    private var stoppingChangedAt = Duration.zero
     private var reported = (number: UInt64(0), at: Duration.zero)
 
     /// Returns the view if it has changed. Call it once per heartbeat, after refreshing `links`.
@@ -47,7 +47,9 @@ final class Connectivity {
             serving.contains(links.own.node) && (quorums.hasAll || links.reachesMostMembers)
         outage.review(canServe: canServe, isExcluded: isExcluded, at: time)
         recordTimes(quorums)
-        let current = makeView(serving, quorums)
+        var current = makeView(serving)
+        current.isNeeded = stopDelay.review(
+            quorums.need, isStopping: links.own.isStopping, at: time)
         guard current != view else { return nil }
         view = current
         return current
@@ -60,7 +62,7 @@ final class Connectivity {
             disturbedUntil = time + ConnectivityLimits.recoveryTime
         }
         if links.brokenLinks.isEmpty { intactAt = time }
-        if !links.own.isStopping { stayingAt = time }
+        if links.stopping != view?.stopping { stoppingChangedAt = time }
         if links.own.number != reported.number { reported = (links.own.number, time) }
         let earlier = unreachableSince
         unreachableSince = [:]
@@ -70,11 +72,10 @@ final class Connectivity {
         }
     }
 
-    private func makeView(_ serving: Set<NodeID>, _ quorums: Quorums) -> ClusterView {
+    private func makeView(_ serving: Set<NodeID>) -> ClusterView {
         var view = ClusterView()
         view.service = outage.service
         view.isCatchingUp = catchUp.isCatchingUp
-        view.isNeeded = quorums.needThisNode && time < stayingAt + ConnectivityLimits.stopDelayMax
         view.excluded = exclusions.excluded.sorted()
         if links.isEnabled, serving.count <= links.peers.count || !view.excluded.isEmpty {
             let all = Set(links.peers + [links.own.node])
@@ -85,6 +86,9 @@ final class Connectivity {
         view.detoured = links.graph.detours.keys.sorted()
         view.lagging = links.lagging
         view.stopping = links.stopping
+        if !links.stopping.isEmpty, time >= stoppingChangedAt + ConnectivityLimits.stopSettleTime {
+            view.absentAfterStop = links.absentAfterStop
+        }
         if time > intactAt + ConnectivityLimits.excludeAfter {
             view.brokenLinks = Array(links.brokenLinks.prefix(ConnectivityLimits.brokenLinksMax))
         }

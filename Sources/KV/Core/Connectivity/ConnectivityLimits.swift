@@ -37,6 +37,13 @@ package enum ConnectivityLimits {
     package static let snapshotSettleTime = Duration.milliseconds(300)
     /// The longest that a stopping node waits for other voters to catch up.
     package static let stopDelayMax = Duration.seconds(20)
+    /// How long the stopping nodes must be the same before the others act on it. The last report of
+    /// a node that has just restarted may still say that it stops.
+    package static let stopSettleTime = Duration.milliseconds(200)
+    /// A node whose stop ends a quorum waits until no session has changed for the first time, and
+    /// for the second at most.
+    package static let lastVoteQuietTime = Duration.milliseconds(700)
+    package static let lastVoteDelayMax = Duration.seconds(3)
 
     /// In a large cluster, a peer gets at least every fourth heartbeat.
     package static let heartbeatStrideMax = 4

@@ -11,8 +11,10 @@ extension ConsensusMachine {
         let time = options.tick * peers.ticks
         let sample = sampleVoters()
         connectivity.catchUp.record(sample, at: time)
-        let report = ownReport
-        if connectivity.links.refresh(own: report, peers: peers.nodes) { wakeStrandedLeaders() }
+        let (report, voters) = (ownReport, groups[.system]?.members.voters ?? [])
+        if connectivity.links.refresh(own: report, peers: peers.nodes, systemVoters: voters) {
+            wakeStrandedLeaders()
+        }
         let changed = connectivity.review(quorums, at: time)
         // A broken link explains a stalled owner resync, and the majority must stay able to lead.
         if connectivity.isDisturbed { peerUnreachableSince = nil }
@@ -59,7 +61,7 @@ extension ConsensusMachine {
         let reachesAll = connectivity.links.graph.reachable.count > peers.nodes.count
         return Connectivity.Quorums(
             hasSystem: groups[.system].map(reachesQuorum) ?? connectivity.links.reachesMostMembers,
-            hasAll: reachesAll || groups.values.allSatisfy(reachesQuorum), needThisNode: isNeeded)
+            hasAll: reachesAll || groups.values.allSatisfy(reachesQuorum), need: need)
     }
 
     private func reachesQuorum(of group: RangeGroup) -> Bool {
@@ -74,18 +76,27 @@ extension ConsensusMachine {
         }
     }
 
-    /// Whether a range has no quorum of current voters without this node, but will soon have one.
-    /// Nothing is gained by waiting for a node that is down or stopping.
-    private var isNeeded: Bool {
-        if connectivity.links.lagging.isEmpty, connectivity.links.replaced.isEmpty { return false }
+    /// Nothing is gained by waiting for a node that is down, or for a quorum that is already lost.
+    private var need: StopDelay.Need {
         let links = connectivity.links
+        let isWhole =
+            links.running.count > links.peers.count && links.lagging.isEmpty
+            && links.stopping.isEmpty
+        guard links.isEnabled, links.running.count > 1, !isWhole || links.peers.count == 1 else {
+            return .nothing
+        }
         let staying = links.running.subtracting(links.stopping + [address.node])
         let current = staying.subtracting(links.lagging)
         let expected = staying.union(links.replaced)
-        return groups.values.contains {
+        let affected = groups.values.filter {
             $0.members.needsVote(of: address.node) && !$0.hasQuorum(where: current.contains)
-                && $0.hasQuorum(where: expected.contains)
         }
+        if affected.contains(where: { $0.hasQuorum(where: expected.contains) }) {
+            return .currentVoter
+        }
+        guard affected.contains(where: reachesQuorum) else { return .nothing }
+        let inboxes = groups.values.filter { $0.range.store == .inbox }
+        return .quorum(commits: inboxes.reduce(0) { $0 &+ $1.node.committedIndex })
     }
 
     // MARK: Replica lag

@@ -15,6 +15,7 @@ struct LinkTable {
     private(set) var own = LinkReport(node: NodeID(0), heard: [])
     private var reports: [NodeID: LinkReport] = [:]
     private(set) var peers: [NodeID] = []
+    private var systemVoters: [NodeID] = []
     private var isStale = true
 
     private(set) var graph = LinkGraph()
@@ -52,9 +53,11 @@ struct LinkTable {
     }
 
     /// Takes this node's current report, without a number. Returns whether the graph was rebuilt.
-    mutating func refresh(own current: LinkReport, peers: [NodeID]) -> Bool {
+    mutating func refresh(own current: LinkReport, peers: [NodeID], systemVoters: [NodeID]) -> Bool
+    {
         var current = current
         current.number = own.number
+        if systemVoters != self.systemVoters { (self.systemVoters, isStale) = (systemVoters, true) }
         guard isStale || current != own || peers != self.peers else { return false }
         if current != own { current.number += 1 }
         (own, self.peers, isStale) = (current, peers, false)
@@ -69,12 +72,19 @@ struct LinkTable {
         running = graph.reachable.union(own.heard)
         majority = ServingMajority.choose(
             among: graph.reachable, without: graph.brokenLinks(among: graph.reachable),
-            in: nodeRegistry)
+            in: nodeRegistry, systemVoters: systemVoters)
         let current = all.filter { running.contains($0.node) }
         lagging = current.filter(\.isLagging).map(\.node).sorted()
         stopping = current.filter(\.isStopping).map(\.node).sorted()
         // A node that is loading its data is heard before it accepts links.
         brokenLinks = graph.brokenLinks(among: running.subtracting(lagging).union(graph.reachable))
+    }
+
+    /// The members that are down or stopping, except those whose votes are moving to other nodes.
+    var absentAfterStop: [NodeID] {
+        nodeRegistry.all(.stays).filter {
+            stopping.contains($0) || !running.contains($0) && !replaced.contains($0)
+        }
     }
 
     /// Whether most members of the cluster are reachable.

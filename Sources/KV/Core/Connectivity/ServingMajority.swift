@@ -1,7 +1,8 @@
 import Base
 
-/// Chooses the nodes that serve clients: a majority of the reachable nodes, with no broken link
-/// between any two of them.
+/// Chooses the nodes that serve clients: a majority with no broken link between any two of its
+/// nodes. A node that is out of reach counts towards the total only if it is a voter of `system`,
+/// because the cluster can run without the others for any length of time.
 ///
 /// Every node runs the same search on the same reports and registry, and so gets the same result.
 /// A majority with more live nodes is preferred. The nodes outside the choice are then fenced,
@@ -21,18 +22,22 @@ package struct ServingMajority {
     /// Returns the empty set if there is no such majority. `links` are the broken links among
     /// `nodes`.
     package static func choose(
-        among nodes: Set<NodeID>, without links: [BrokenLink], in nodeRegistry: NodeRegistry
+        among nodes: Set<NodeID>, without links: [BrokenLink], in nodeRegistry: NodeRegistry,
+        systemVoters: [NodeID] = []
     ) -> Set<NodeID> {
-        var search = ServingMajority(nodes, links, nodeRegistry)
+        let total = nodes.union(systemVoters).count
+        var search = ServingMajority(nodes, of: total, links, nodeRegistry)
         search.visit(nodes, links)
         guard let best = search.best?.nodes else { return [] }
         // Nodes that are still opening their links must not stop those that serve.
         let hasAllAlive = !search.alive.isEmpty && search.alive.isSubset(of: best)
-        return 2 * best.count > nodes.count || hasAllAlive ? best : []
+        return 2 * best.count > total || hasAllAlive ? best : []
     }
 
-    private init(_ nodes: Set<NodeID>, _ links: [BrokenLink], _ nodeRegistry: NodeRegistry) {
-        nodeCount = nodes.count
+    private init(
+        _ nodes: Set<NodeID>, of total: Int, _ links: [BrokenLink], _ nodeRegistry: NodeRegistry
+    ) {
+        nodeCount = total
         self.links = links
         alive = nodes.filter { nodeRegistry[$0]?.isOver == false }
         inService = nodes.filter { nodeRegistry[$0]?.isInService == true }

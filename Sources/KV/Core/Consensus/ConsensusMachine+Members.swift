@@ -94,6 +94,7 @@ extension ConsensusMachine {
     package func beginShutdown() {
         isShuttingDown = true
         // Announce the shutdown first, so that no node transfers leadership back.
+        reviewConnectivity()
         sendHeartbeat()
         handOver()
     }

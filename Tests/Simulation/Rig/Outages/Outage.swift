@@ -69,15 +69,17 @@ struct Outage: CustomStringConvertible {
             && !severed.contains { nodes.contains($0.from) && nodes.contains($0.to) }
     }
 
-    /// Whether most of `count` nodes reach each other, if necessary through other nodes.
-    func leavesQuorum(of count: Int) -> Bool {
-        (0..<count).contains { start in
+    /// The size of the largest group among `count` nodes that reach each other, if necessary
+    /// through other nodes.
+    func largestComponent(of count: Int) -> Int {
+        let sizes = (0..<count).map { start in
             var group = [start]
             for _ in 0..<count {
                 group = (0..<count).filter { node in group.contains { connects([$0, node]) } }
             }
-            return 2 * group.count > count
+            return group.count
         }
+        return sizes.max() ?? 0
     }
 
     /// The size of the largest fully connected group among `count` nodes.

@@ -150,8 +150,8 @@ package final class OutageRun {
             rig.beginTurn(index)
             rig.rigWorkers[index].worker.drain()
         }
-        run(for: .seconds(5)) { rig.rigWorkers[workers].allSatisfy { $0.worker.isDrained } }
         rig.beginShutdown(node)
+        run(for: .seconds(5)) { rig.rigWorkers[workers].allSatisfy { $0.worker.isDrained } }
         run(for: .milliseconds(300))
         rig.kill(node, losesPower: false)
     }

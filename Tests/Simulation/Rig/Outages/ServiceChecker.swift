@@ -16,7 +16,8 @@ final class ServiceChecker {
     private let probes: [NodeProbe]
     /// The current outage, until the cluster has recovered from it.
     private var outage: Outage?
-    /// Whether a fully connected group has a quorum of every range, wherever its voters are.
+    /// Whether a fully connected majority has a voter of every range and a path to its quorum,
+    /// wherever the voters are.
     private var canServe = true
     /// From this instant on, the cluster must be in a steady state.
     private var steadyFrom = Instant.distantFuture
@@ -40,7 +41,11 @@ final class ServiceChecker {
 
     func begin(_ outage: Outage) {
         self.outage = outage
-        canServe = probes.count - outage.largestGroup(of: probes.count) <= rig.options.votersMax / 2
+        let (count, voters) = (probes.count, rig.options.votersMax)
+        let outside = count - outage.largestGroup(of: count)
+        canServe =
+            2 * outside < count && outside < voters
+            && count - outage.largestComponent(of: count) <= voters / 2
         steadyFrom = rig.now + Self.settlingTime
     }
 
@@ -58,7 +63,7 @@ final class ServiceChecker {
         for probe in probes {
             let hadClient = probe.subscriber.actor.subscribedSince != nil
             probe.subscriber.act(&random, &journal)
-            if hadClient, probe.subscriber.actor.subscribedSince == nil, canServe,
+            if hadClient, probe.subscriber.actor.subscribedSince == nil, canServe || isPauseShort,
                 outage?.spares(probe.node) != false || majority?.contains(probe.node) == true
             {
                 fail("serving node \(probe.node) closed its clients", &journal)
@@ -71,16 +76,17 @@ final class ServiceChecker {
     }
 
     /// Whether the outage alone tells if nodes serve. Otherwise that depends on where the voters
-    /// are, or on a quorum that is not fully connected.
-    private var isDecided: Bool {
-        canServe
-            || rig.options.votersMax == probes.count
-                && outage?.leavesQuorum(of: probes.count) == false
-    }
+    /// are.
+    private var isDecided: Bool { canServe || rig.options.votersMax == probes.count }
 
-    /// While the majority is only paused, clients have nowhere to go, so a node keeps them longer.
+    /// A paused majority breaks no link, and its clients have nowhere to go. A node must keep them
+    /// through a pause of about ten seconds, and so closes them only after 15.
     private var mayKeepClients: Bool {
         outage?.kind == .pause && rig.now < steadyFrom + .seconds(6)
+    }
+
+    private var isPauseShort: Bool {
+        outage.map { $0.kind == .pause && $0.duration <= .seconds(12) } ?? false
     }
 
     private func check(_ outcome: NodeProbe.Outcome, of probe: NodeProbe, _ journal: inout Journal)
