@@ -53,6 +53,20 @@ struct OutboxTests {
         #expect(host.takeOutbox().map(\.source.sequence) == [1, 1 << 32])
     }
 
+    @Test("the late completion of an earlier outbox does not remove the entry of a new one")
+    func earlierOutbox() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        _ = publish(anna, 1, "m")
+        let origin = try #require(host.takeOutbox().first).source.origin
+        let items = [OutboxDoneCommand.Item(clientID: anna.clientID, sequences: [1])]
+        for (named, left) in [(origin - 1, 1), (origin, 0)] {
+            host.apply(.outboxDone(.init(tenant: InboxHarness.tenant, items: items, origin: named)))
+            host.pass(seconds: InboxLimits.retryMilliseconds / 1000 + 1)
+            #expect(host.takeOutbox().count == left)
+        }
+    }
+
     @Test("a QoS 2 publish is recorded once until PUBREL frees its packet ID")
     func once() throws {
         var anna = TestClient("anna")

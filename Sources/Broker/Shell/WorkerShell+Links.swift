@@ -13,7 +13,7 @@ extension WorkerShell: LinkOwner {
 
     func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
         worker.beginTurn(now: loop.now, wallTime: loop.wallTime)
-        worker.mail(block, from: address)
+        worker.mail(block, from: address, in: links?.incarnation(of: address.node))
     }
 
     func linkEvent(_ event: LinkEvent) {

@@ -78,6 +78,56 @@ struct HistoryTests {
     }
 
     @Test(
+        "a dead node's will replaces what was retained before its death, and nothing later",
+        arguments: [false, true])
+    func timeOfDeath(leadsSystem: Bool) throws {
+        let stage = try stage(nodes: 3)
+        let hosts = stage.rig.rigWorkers.map(\.worker.host)
+        let victim = try #require(hosts.firstIndex { $0.isLeading(.system, at: []) == leadsSystem })
+        let other = stage.client("other", to: (victim + 1) % 3)
+        for topic in ["before", "after"] {
+            _ = stage.client(topic, to: victim) {
+                $0.will = WillMessage(
+                    topic: $0.clientID, payload: Array("will".utf8), qos: .atLeastOnce, retain: true
+                )
+            }
+        }
+        stage.pass([other], for: .milliseconds(100))
+        other.publish("before", "other", qos: .atLeastOnce, retain: true)
+        stage.pass([other], for: .seconds(1))
+        stage.rig.kill(victim, losesPower: false)
+        stage.pass([other], for: .milliseconds(20))
+        other.publish("after", "other", qos: .atLeastOnce, retain: true)
+        stage.pass([other], for: .seconds(5))
+        _ = stage.subscribe(other, "+")
+        stage.settle([other]) { other.received.count == 2 }
+        let retained = other.received.map { "\($0.topic): \($0.payload)" }
+        #expect(retained.sorted() == ["after: other", "before: will"])
+    }
+
+    @Test(
+        "a publish that a partition has held up does not follow the will",
+        arguments: [QoS.atMostOnce, .atLeastOnce])
+    func heldUp(qos: QoS) throws {
+        let stage = try stage(nodes: 3)
+        let hosts = stage.rig.rigWorkers.map(\.worker.host)
+        let victim = try #require(hosts.firstIndex { !$0.isLeading(.inbox, at: [0, 0]) })
+        let watchers = [0, 60].map { stage.client("w\($0)", to: (victim + 1) % 3, expiry: $0) }
+        for watcher in watchers { _ = stage.subscribe(watcher, "status") }
+        let device = device(stage, to: victim, qos: qos, retain: false)
+        stage.settle(watchers) { watchers.allSatisfy { $0.received.count == 1 } }
+        stage.rig.cutOff = [victim]
+        device.publish("status", "late", qos: qos)
+        stage.settle(watchers) { watchers.allSatisfy { $0.received.count == 2 } }
+        stage.rig.cutOff = []
+        stage.pass(watchers + [device], turns: 200)
+        for watcher in watchers {
+            #expect(watcher.received.map(\.payload) == ["online", "offline"])
+        }
+        #expect(device.acknowledged["late"] != .success)
+    }
+
+    @Test(
         "a slow subscriber of the will does not delay the next connection",
         arguments: [0, 60] as [UInt32])
     func slowSubscriber(expiry: UInt32) throws {

@@ -655,7 +655,9 @@ package final class Rig {
                     isMoving = true
                     break
                 }
-                lane.takeFirst { worker.mail($0, from: $1) }
+                let epoch =
+                    node(of: sender) == node(of: index) ? nil : disks[node(of: sender)].epoch
+                lane.takeFirst { worker.mail($0, from: $1, in: epoch) }
             }
         }
         box.settle()

@@ -5,8 +5,8 @@ import KV
 /// What a worker must know about the end of a connection before it publishes the will.
 ///
 /// A fenced node may still have publishes in flight. A worker refuses them once it has the node
-/// registry with the fence, so that registry is sent ahead of the node's wills. Owned by one
-/// worker.
+/// registry with the fence (`FencedMail`), so that registry is sent ahead of the node's wills.
+/// Owned by one worker.
 struct WillDispatch {
     private let startedAt: WallTime
     /// The newest fenced epoch of each node that this worker has told the others about.

@@ -290,6 +290,8 @@ extension Worker {
             case .group(let returned) = trackers[tracker].pointee.origin
         else { return false }
         guard !groupReturns.isOverLimit else { return false }
+        // The inbox would drop a repetition of this attempt even if it had room.
+        returned.source?.sequence += 1
         let settings = tenants[task.tenant]
         return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
     }

@@ -184,7 +184,8 @@ extension Worker {
             items: [
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
-            ], isQueueFull: task.isQueueFull)
+            ], isQueueFull: task.isQueueFull,
+            origin: sendBuffer.versions.active >= .isolation ? task.source.origin : nil)
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }

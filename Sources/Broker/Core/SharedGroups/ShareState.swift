@@ -49,6 +49,8 @@ final class GroupMembership {
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
     var restriction = MemberRestriction()
+    /// The newest term in which a leader of the group's inbox has pushed to this member.
+    private var leaderTerm: UInt64 = 0
 
     /// Returns nil if `filter` is not a shared subscription. `address` and `epoch` are those of the
     /// session's worker.
@@ -69,6 +71,14 @@ final class GroupMembership {
         self.slot = slot
         self.options = options
         self.subscriptionID = subscriptionID
+    }
+
+    /// Returns false for the push of a former leader whose successor has pushed already. That one
+    /// leases the stored messages again, and these copies would arrive behind newer messages.
+    func acceptsPush(in term: UInt64?) -> Bool {
+        guard let term else { return true }
+        leaderTerm = max(leaderTerm, term)
+        return term == leaderTerm
     }
 
     /// Sets the credit to the number of messages that the member completed since the last credit
@@ -134,6 +144,8 @@ struct SharedInFlightBatch {
 final class GroupReturn {
     let group: SessionName
     let record: SharedBlock
+    /// Lets the inbox recognize a QoS 2 message that is sent again after an unknown outcome.
+    var source: OutboxSource?
 
     init(group: SessionName, record: SharedBlock) {
         record.retain()

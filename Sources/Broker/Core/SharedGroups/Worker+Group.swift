@@ -211,6 +211,9 @@ extension Worker {
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
         guard let tenant = tenants.register(tenantOf: message) else { return false }
         message.tenant = tenant
+        if message.qos == .exactlyOnce, task.source == nil {
+            task.source = OutboxSource(identity: random.next(), origin: epoch.rawValue, sequence: 1)
+        }
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
         storeForGroup(&message, task.group.clientID, origin, &progress)
@@ -223,7 +226,8 @@ extension Worker {
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
             groupReturns.finish(task, of: queue)
-        // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate.
+        // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
+        // and QoS 2 has a source.
         case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
         }
         sendReturns(queue)

@@ -37,6 +37,10 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
+            guard membership.acceptsPush(in: push.term) else {
+                metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
+                return
+            }
             for entry in push.entries {
                 receiveLease(entry, push.incarnation, membership, share, session)
                 guard session.pointee.phase == .live else { return }

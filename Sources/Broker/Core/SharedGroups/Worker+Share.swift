@@ -204,12 +204,13 @@ extension Worker {
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
         _ progress: inout FanOutProgress, round: GroupDiversion.Round? = nil
     ) {
+        let source = if case .group(let task) = origin { task.source } else { origin.outboxSource }
         groupID.withUnsafeBytes { id in
             // Each member applies its own maximum QoS, subscription identifier and retain option.
             let receiver = StoredReceiver(
                 clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
                 subscriptionIDs: [])
-            storeShared(&message, receiver, origin.outboxSource, &progress, round: round)
+            storeShared(&message, receiver, source, &progress, round: round)
         }
     }
 

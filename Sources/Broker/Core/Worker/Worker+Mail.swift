@@ -5,9 +5,20 @@ import KV
 /// Dispatches mail from other loops and nodes by its kind.
 extension Worker {
     /// Handles one block of frames from another worker, or from this worker's previous turn.
-    package func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
+    /// `epoch` is that of the sending process, if it is another node's.
+    package func mail(
+        _ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress, in epoch: LivenessEpoch? = nil
+    ) {
+        var isFenced = false
+        if let epoch, let ended = host.nodeRegistry[sender.node]?.ended {
+            isFenced = epoch <= ended
+        }
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
-            handle(kind, body, from: sender)
+            switch isFenced ? FencedMail(kind, body) : .handled {
+            case .handled: handle(kind, body, from: sender)
+            case .ignored: break
+            case .lost: metrics.deliveriesLost &+= 1
+            }
         }
         if !isWhole { metrics.damagedFrames &+= 1 }
         if routeLease.isReviewDue { reviewRouteLeases() }

@@ -101,6 +101,10 @@ package final class LinkMachine<Port: LinkPort> {
         resetBackoff(index)
     }
 
+    func incarnation(of node: NodeID) -> LivenessEpoch? {
+        find(node).flatMap { peers[pointer: $0].pointee.incarnation }
+    }
+
     func isReachable(_ node: NodeID) -> Bool {
         guard let index = find(node) else { return false }
         return peers[pointer: index].pointee.isReachable == true

@@ -139,6 +139,9 @@ package final class LinkEndpoint {
     /// acknowledged.
     package var backlog: Int { machine.unconfirmed }
 
+    /// Returns the epoch of the node's process whose blocks this loop receives.
+    package func incarnation(of node: NodeID) -> LivenessEpoch? { machine.incarnation(of: node) }
+
     /// Returns whether this loop's link to a node is open.
     package func isReachable(_ node: NodeID) -> Bool { machine.isReachable(node) }
 

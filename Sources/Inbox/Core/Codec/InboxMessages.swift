@@ -427,13 +427,33 @@ package struct GroupPushMessage: Equatable, Sendable {
     package var incarnation: UInt64
     package var connectionToken: UInt64
     package var entries: [PushMessage.Entry]
+    /// The term of the leader, from `ClusterVersion.isolation` on.
+    package var term: UInt64?
+
+    /// Sends a push. `writeEntries` appends the number of entries, and the entries.
+    @inline(__always)
+    static func send(
+        _ group: SessionName, incarnation: UInt64, to address: WorkerAddress, token: UInt64,
+        term: UInt64?, _ sendBuffer: SendBuffer, _ writeEntries: (inout ByteWriter) -> Void
+    ) {
+        let term = sendBuffer.versions.active >= .isolation ? term : nil
+        sendBuffer.send(.groupPush, to: address) { writer in
+            writer.append(InboxLimits.formatVersion)
+            group.encode(into: &writer)
+            writer.append(bigEndian: incarnation)
+            writer.append(bigEndian: token)
+            writeEntries(&writer)
+            if let term { writer.append(bigEndian: term) }
+        }
+    }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupPushMessage? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
         let message = GroupPushMessage(
             group: SessionName(&fields), incarnation: fields.u64(),
-            connectionToken: fields.u64(), entries: fields.list16 { PushMessage.Entry(&$0) })
+            connectionToken: fields.u64(), entries: fields.list16 { PushMessage.Entry(&$0) },
+            term: fields.remaining > 0 ? fields.u64() : nil)
         return fields.isComplete ? message : nil
     }
 }

@@ -114,10 +114,14 @@ package struct OutboxDoneCommand: Equatable, Sendable {
 
     package var tenant: [UInt8]
     package var items: [Item]
-    /// Whether a full queue refused the messages. If true, the byte 1 is encoded after the items.
+    /// Whether a full queue refused the messages.
     package var isQueueFull: Bool
+    /// The outbox that the sequences belong to, from `ClusterVersion.isolation` on. A former leader
+    /// may finish after the client ID has got a new outbox, which uses the same sequences.
+    package var origin: UInt64?
 
-    package init(tenant: [UInt8], items: [Item], isQueueFull: Bool = false) {
+    package init(tenant: [UInt8], items: [Item], isQueueFull: Bool = false, origin: UInt64? = nil) {
+        self.origin = origin
         self.tenant = tenant
         self.items = items
         self.isQueueFull = isQueueFull
@@ -129,7 +133,9 @@ package struct OutboxDoneCommand: Equatable, Sendable {
             $0.append(lengthPrefixed16: $1.clientID)
             $0.append(list16: $1.sequences) { $0.append(bigEndian: $1) }
         }
-        if isQueueFull { writer.append(1) }
+        let flags: UInt8 = (isQueueFull ? 1 : 0) | (origin == nil ? 0 : 2)
+        if flags != 0 { writer.append(flags) }
+        if let origin { writer.append(bigEndian: origin) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -137,8 +143,12 @@ package struct OutboxDoneCommand: Equatable, Sendable {
         items = fields.list16(countMax: InboxLimits.itemsPerCommandMax) {
             Item(clientID: $0.bytes16(), sequences: $0.list16 { $0.u64() })
         }
-        isQueueFull = fields.remaining > 0
-        if isQueueFull, fields.u8() != 1 { fields.fail() }
+        isQueueFull = false
+        guard fields.remaining > 0 else { return }
+        let flags = fields.u8()
+        if !(1...3).contains(flags) { fields.fail() }
+        isQueueFull = flags & 1 != 0
+        if flags & 2 != 0 { origin = fields.u64() }
     }
 }
 

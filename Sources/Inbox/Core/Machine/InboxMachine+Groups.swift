@@ -216,11 +216,10 @@ extension InboxMachine {
         let flags = PushFlags(
             qos: receiver.options.qos, retain: receiver.options.retain,
             isRedelivery: member.level != .full, owesPubrel: false)
-        output.sendBuffer.send(.groupPush, to: member.address) { writer in
-            writer.append(InboxLimits.formatVersion)
-            name.encode(into: &writer)
-            writer.append(bigEndian: incarnation)
-            writer.append(bigEndian: member.token)
+        GroupPushMessage.send(
+            name, incarnation: incarnation, to: member.address, token: member.token,
+            term: leaderTerm, output.sendBuffer
+        ) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: UInt64(0))
             writer.append(flags.rawValue)
@@ -275,11 +274,10 @@ extension InboxMachine {
         let member = leases.members[best]
         let name = name(index)
         let incarnation = sessions[index].pointee.incarnation
-        output.sendBuffer.send(.groupPush, to: member.address) { writer in
-            writer.append(InboxLimits.formatVersion)
-            name.encode(into: &writer)
-            writer.append(bigEndian: incarnation)
-            writer.append(bigEndian: member.token)
+        GroupPushMessage.send(
+            name, incarnation: incarnation, to: member.address, token: member.token,
+            term: leaderTerm, output.sendBuffer
+        ) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
             writer.append(entry.flags & 7)
@@ -341,11 +339,10 @@ extension InboxMachine {
                 continue
             }
             let entry = queue.entries[at]
-            output.sendBuffer.send(.groupPush, to: member.address) { writer in
-                writer.append(InboxLimits.formatVersion)
-                name.encode(into: &writer)
-                writer.append(bigEndian: incarnation)
-                writer.append(bigEndian: member.token)
+            GroupPushMessage.send(
+                name, incarnation: incarnation, to: member.address, token: member.token,
+                term: leaderTerm, output.sendBuffer
+            ) { writer in
                 let countAt = writer.count
                 writer.append(bigEndian: UInt16(1))
                 let bytes = writer.append(

@@ -222,11 +222,17 @@ extension InboxMachine {
     func outboxDone(
         _ command: OutboxDoneCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
+        guard command.origin == nil || position.version >= .isolation else {
+            return output.result.append(status: .malformed)
+        }
         var result = BatchResult(statuses: [])
         for item in command.items {
             let index = find(SessionName(tenant: command.tenant, clientID: item.clientID))
             result.statuses.append(index < 0 ? .noSession : .ok)
             guard index >= 0 else { continue }
+            if let origin = command.origin, origin != sessions[index].pointee.extras?.outboxOrigin {
+                continue
+            }
             for sequence in item.sequences {
                 recordOutcome(index, sequence, isQueueFull: command.isQueueFull, output)
             }

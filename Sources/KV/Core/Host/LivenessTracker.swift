@@ -48,10 +48,12 @@ struct LivenessTracker: ~Copyable {
 
     /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant, leasedUntil: Instant) {
-        let lease = UInt64(RangeLimits.leaseTime.nanoseconds)
-        followedAt =
-            leasedUntil.nanoseconds > lease
-            ? Instant(nanoseconds: leasedUntil.nanoseconds - lease) : now
+        // A host that has had no lease has just started. Its peers may have served clients
+        // meanwhile, until they would have fenced it.
+        let unseen = view == nil ? .zero : RangeLimits.silenceMax + RangeLimits.leaseTime
+        let (end, span) = leasedUntil > .zero ? (leasedUntil, RangeLimits.leaseTime) : (now, unseen)
+        followedAt = Instant(
+            nanoseconds: end.nanoseconds - min(UInt64(span.nanoseconds), end.nanoseconds))
         aliveAt = [:]
         leadingSince = now
         checkedAt = now
@@ -66,7 +68,10 @@ struct LivenessTracker: ~Copyable {
     ) -> EpochChange? {
         heardAt[node] = now
         silences[node] = .zero
-        if nodeRegistry.isAlive(node, epoch) { aliveAt[node] = now }
+        // A node outside the serving majority may close its clients before it is excluded here.
+        if nodeRegistry.isAlive(node, epoch), view?.outside.contains(node) != true {
+            aliveAt[node] = now
+        }
         if let known = nodeRegistry[node], known.epoch >= epoch { return nil }
         if view?.outside.contains(node) == true { return nil }
         return change(.begin, node, epoch, at: now)

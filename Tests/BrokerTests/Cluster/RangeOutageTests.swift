@@ -1,0 +1,109 @@
+import Base
+import Dist
+import KV
+import MQTT
+import Simulation
+import Testing
+
+@Suite("A range that is out of reach or has a new leader")
+struct RangeOutageTests {
+    @Test("a dist range without a lease holds only its own topics, and keeps their order")
+    func missingLease() throws {
+        let stage = try RigStage(workers: 3) { ($0.nodes, $0.rangesPerStore) = (3, 3) }
+        let tenant = Array("default".utf8)
+        let lost = try #require(
+            stage.rig.rigWorkers[1].worker.host.ranges.first { $0.id.store == .dist })
+        try #require(!lost.bounds.overlaps(DistKeys.wildcardBounds(tenant: tenant)))
+        let topics = Dictionary(grouping: (0..<30).map { "t\($0)" }) {
+            lost.bounds.contains(DistKeys.exactKey(tenant: tenant, topic: Array($0.utf8)))
+        }
+        let (held, free) = (try #require(topics[true]?.first), try #require(topics[false]?.first))
+        let (subscriber, publisher) = (stage.client("subscriber"), stage.client("publisher"))
+        _ = stage.subscribe(subscriber, held, free)
+        // These put the topic's routes into the cache.
+        for count in 1...3 {
+            publisher.publish(held, "early")
+            stage.settle([subscriber]) { subscriber.received.count == count }
+        }
+        stage.rig.isolated = [1]
+        stage.pass([], for: .milliseconds(1_200))
+        for (topic, payload) in [(held, "1"), (free, "free"), (held, "2")] {
+            publisher.publish(topic, payload, qos: .atLeastOnce)
+        }
+        stage.pass([subscriber], for: .milliseconds(200))
+        #expect(subscriber.received.dropFirst(3).map(\.payload) == ["free"])
+        stage.rig.isolated = []
+        stage.settle([subscriber, publisher]) { publisher.sending.isEmpty }
+        #expect(subscriber.received.dropFirst(4).map(\.payload) == ["1", "2"])
+    }
+
+    @Test("the time by which messages expire does not go back when an idle cluster fails over")
+    func idleClock() throws {
+        let stage = try RigStage(workers: 1) {
+            ($0.nodes, $0.rangesPerStore, $0.mimicsShell) = (3, 1, true)
+        }
+        let rig = stage.rig
+        stage.pass([], for: .seconds(1))
+        let leader = try #require(
+            rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.system, at: []) })
+        // The followers' clocks now lose 10 ms a second.
+        for node in 0..<3 where node != leader { rig.setClock(of: node, byMilliseconds: -60_000) }
+        stage.pass([], for: .seconds(40))
+        rig.kill(leader, losesPower: false)
+        stage.pass([], for: .milliseconds(500))
+        var time: WallTime?
+        stage.settle([]) {
+            for body in [1, 2].flatMap({ stage.frames(.leaseGrant, to: (leader + $0) % 3) }) {
+                var reader = ByteReader(body.span.bytes)
+                let grant = try? LeaseGrant(body.span.bytes, reader: &reader)
+                if grant?.range == .system { time = grant?.time }
+            }
+            return time != nil
+        }
+        #expect(try #require(time).milliseconds + 200 > rig.wallTime.milliseconds)
+    }
+
+    @Test("a group's member ignores the late push of a former leader")
+    func formerLeader() throws {
+        let stage = try RigStage(workers: 2) {
+            ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [.supported])
+        }
+        let worker = stage.rig.rigWorkers[0].worker
+        let range = try #require(worker.host.ranges.first { $0.id.store == .inbox })
+        let (member, publisher) = (stage.client("member", expiry: 60), stage.client("publisher"))
+        _ = stage.subscribe(member, "$share/g/a")
+        publisher.publish("a", "1", qos: .atLeastOnce)
+        stage.settle([]) { !stage.frames(.groupPush, to: 0).isEmpty }
+        let late = SendBuffer()
+        for body in stage.frames(.groupPush, to: 0) {
+            late.send(.groupPush, to: worker.address) { $0.append(body) }
+        }
+        stage.pass([member], for: .milliseconds(500))
+        _ = worker.host.moveHome(range.id, to: WorkerIndex(1))
+        stage.settle([]) { stage.rig.rigWorkers[1].worker.host.isLeading(.inbox, at: [0, 0]) }
+        publisher.publish("a", "2", qos: .atLeastOnce)
+        stage.settle([member]) { member.received.count == 2 }
+        withExtendedLifetime(late) {
+            worker.mail(late.block(to: worker.address).bytes.bytes, from: worker.address)
+        }
+        stage.pass([member])
+        #expect(member.received.map(\.payload) == ["1", "2"])
+    }
+
+    @Test("a QoS 2 message that returns to its group during a long outage is stored once")
+    func returnedOnce() throws {
+        let stage = try RigStage(workers: 2) { $0.rangesPerStore = 1 }
+        let first = stage.client("first", to: 1) { $0.properties.receiveMaximum = 1 }
+        let (second, publisher) = (stage.client("second", to: 1), stage.client("publisher", to: 1))
+        _ = stage.subscribe(first, "$oshare/g/a")
+        for payload in ["sent", "queued"] { publisher.publish("a", payload, qos: .exactlyOnce) }
+        stage.settle([publisher]) { publisher.sending.isEmpty }
+        _ = stage.subscribe(second, "$oshare/g/a")
+        stage.rig.isolated = [0]
+        first.cut()
+        stage.pass([second], for: RangeLimits.outcomeTimeMax + .seconds(2))
+        stage.rig.isolated = []
+        stage.pass([second], for: .seconds(5))
+        #expect(second.received.map(\.payload) == ["queued"])
+    }
+}

@@ -1,0 +1,24 @@
+import Base
+import KV
+import Simulation
+
+extension RigStage {
+    /// Runs for a span of simulated time.
+    func pass(_ clients: [RigClient], for span: Duration) {
+        let end = rig.now + span
+        while rig.now < end { pass(clients, turns: 1) }
+    }
+
+    /// The bodies of the frames of one kind that are on their way to a worker.
+    func frames(_ wanted: MessageKind, to receiver: Int) -> [[UInt8]] {
+        var bodies: [[UInt8]] = []
+        for block in rig.rigWorkers.indices.flatMap({ rig.blocks(from: $0, to: receiver) }) {
+            _ = block.withUnsafeBytes {
+                SendBuffer.forEachFrame(in: $0) { kind, body in
+                    if kind == wanted { bodies.append(body.array) }
+                }
+            }
+        }
+        return bodies
+    }
+}
