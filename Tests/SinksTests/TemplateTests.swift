@@ -38,11 +38,32 @@ import Testing
         return place == "url" ? batch.url : String(decoding: batch.finish(), as: UTF8.self)
     }
 
+    private static let statements: [(String, String?)] = [
+        ("insert into t values ( ${id}, ${qos} );", "insert into t values ($1,$2),($3,$4)"),
+        (
+            "INSERT INTO t (a) VALUES (${id}) ON CONFLICT DO NOTHING",
+            "INSERT INTO t (a) VALUES ($1),($2) on conflict do nothing"
+        ),
+        ("INSERT INTO t VALUES (${id}) ON CONFLICT (a) DO UPDATE SET n = 1", nil),
+        ("INSERT INTO t VALUES (f(${id}))", nil), ("CALL store_values(${id})", nil),
+        ("INSERT INTO t SELECT 1 UNION VALUES (${id})", nil),
+    ]
+
+    @Test("only a plain INSERT writes several rows at once", arguments: statements)
+    func grouping(statement: String, expected: String?) throws {
+        let login = #""address": "h", "database": "d", "user": "u""#
+        let json = #"{"topics": "d", "postgres": {\#(login), "statement": "\#(statement)"}}"#
+        let sink = try SinkDefinition(name: "s", json: Array(json.utf8))
+        guard case .postgres(let postgres) = sink.destination else { return }
+        #expect(postgres.statement.text(rows: 2) == expected)
+    }
+
     private static let renderings: [(String, String, String?)] = [
         ("body", #"{"a":${payload.s},"b":"<${payload.s}>"}"#, #"[{"a":"a\"\\😀","b":"<a\"\\😀>"}]"#),
         ("body", "[${payload.n},${payload.l[0]},${topic[2]}]", #"[[9007199254740993,1.50,"7"]]"#),
         ("body", "[${payload.l[1]['x y'] ?? 0},${payload.z ?? null}]", "[[0,null]]"),
-        ("body", #"[${time},${id},"$${x}"]"#, #"[["2024-02-29T23:59:59.007Z","0-0-5","${x}"]]"#),
+        ("body", #"[${time},"$${x}"]"#, #"[["2024-02-29T23:59:59.007Z","${x}"]]"#),
+        ("body", "[${id}]", #"[["1709251199007-0-0-5"]]"#),
         ("body", "[${payload.z}]", nil),
         (
             "body", "m,t=${topic[1]} v=${topic[2]}i ${time}",

@@ -29,6 +29,7 @@ final class MQTTSink: SinkConnector {
     private var closes: (id: SinkMessage.ID, count: Int)?
     /// When `messagesPerSecond` allows the next message.
     private var nextSend = Instant.zero
+    private var order = BridgeOrder()
 
     init(_ bridge: MQTTDestination, _ session: RemoteSession) {
         self.bridge = bridge
@@ -61,7 +62,7 @@ final class MQTTSink: SinkConnector {
         }
         let result = progress.result
         if isSingle { suspects -= result.handled }
-        // After a refusal, later messages must not overtake the first one again.
+        // The next attempt probes the broker with one message.
         if result.failure != nil { suspects = max(suspects, 1) }
         return result
     }
@@ -86,20 +87,21 @@ final class MQTTSink: SinkConnector {
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
+        order.beginBatch(at: batch.first?.id.sequence ?? 0)
         while true {
             let mayStart = progress.canStart && (progress.started == 0 || Deadline.now < turnEnd)
             guard mayStart || progress.pending > 0 else { return }
             if let failure = socket.failure { throw failure }
             if progress.pending == 0 { deadline = deadline.renewed }
+            var hasRoom = mayStart
             socket.write { writer in
-                while mayStart, progress.canStart, progress.pending < window, takeRateToken() {
-                    let offset = progress.start()
-                    do throws(TemplateError) {
-                        try encoder.encode(
-                            batch[batch.startIndex + offset], packetID: UInt16(offset + 1),
-                            into: &writer)
-                    } catch {
-                        progress.reject(offset, error.reason)
+                while hasRoom, progress.canStart {
+                    let message = batch[batch.startIndex + progress.started]
+                    let topic = BucketHash.hash(message.topic)
+                    hasRoom = progress.pending < window && order.hasRoom(for: topic)
+                    guard hasRoom, takeRateToken() else { break }
+                    if start(message, encoder, &writer, &progress), encoder.mayBeRefused {
+                        order.send(message.id.sequence, topic: topic)
                     }
                 }
             }
@@ -108,27 +110,56 @@ final class MQTTSink: SinkConnector {
                 for offset in 0..<progress.started { progress.confirm(offset) }
             }
             var pause = progress.pending > 0 ? Duration.milliseconds(try deadline.slice()) : .zero
-            if mayStart, progress.canStart, progress.pending < window {
+            if hasRoom, progress.canStart {
                 pause = min(nextSend - Deadline.now, .milliseconds(try deadline.slice()))
             }
             socket.turn(waiting: pause, needsResponse: true)
             let before = progress.pending
-            readAcknowledgements(socket, &progress)
+            readAcknowledgements(socket, of: batch, &progress)
             if progress.pending < before { deadline = deadline.renewed }
         }
     }
 
-    private func readAcknowledgements(_ socket: RemoteSocket, _ progress: inout BatchProgress) {
+    /// Returns whether the message was written.
+    private func start(
+        _ message: SinkMessage, _ encoder: PublishEncoder, _ writer: inout ByteWriter,
+        _ progress: inout BatchProgress
+    ) -> Bool {
+        let offset = progress.start()
+        switch order.outcome(of: message.id.sequence) {
+        case .accepted: progress.confirm(offset)
+        case .overtaken(let reason):
+            progress.reject(offset, reason + ", and accepted a later one of its topic")
+        case nil:
+            do {
+                try encoder.encode(message, packetID: UInt16(offset + 1), into: &writer)
+                return true
+            } catch {
+                progress.reject(offset, error.reason)
+            }
+        }
+        return false
+    }
+
+    private func readAcknowledgements(
+        _ socket: RemoteSocket, of batch: ArraySlice<SinkMessage>, _ progress: inout BatchProgress
+    ) {
+        let now = Deadline.now
         for (packetID, code) in socket.input.takeAcknowledgements() {
             let offset = Int(packetID) - 1
+            guard (0..<batch.count).contains(offset) else { continue }
+            let sequence = batch[batch.startIndex + offset].id.sequence
             guard code.isFailure else {
+                order.accept(sequence, now: now)
                 progress.confirm(offset)
                 continue
             }
             let reason = "\(session.remote.address) refused a message: \(code.explanation)"
             if Self.messageFaults.contains(code) {
+                order.end(sequence)
                 progress.reject(offset, reason)
             } else {
+                order.refuse(sequence, reason, now: now)
                 progress.fail(ConnectorFailure(.temporary, reason), at: offset)
             }
         }

@@ -18,6 +18,9 @@ struct PublishEncoder {
         packetBytesMax = min(bridge.maximumPacketSize, Int(limits.maximumPacketSize ?? .max))
     }
 
+    /// Whether the broker can refuse a message without closing the connection.
+    var mayBeRefused: Bool { version == .v5 && qos != .atMostOnce }
+
     func encode(_ original: SinkMessage, packetID: UInt16, into writer: inout ByteWriter)
         throws(TemplateError)
     {

@@ -64,7 +64,7 @@ final class PostgresConnection {
 
     /// Queues a command. It replaces the prepared statement.
     func queue(_ command: String, _ parameters: [String] = []) {
-        bind(parameters.map { Array($0.utf8) })
+        bind([parameters.map { Array($0.utf8) }])
         note(call.sendQueryParams(handle, command, Int32(starts.count), nil, starts, nil, nil, 0))
     }
 
@@ -75,8 +75,8 @@ final class PostgresConnection {
     }
 
     /// Queues the prepared statement. `formats` has 1 for a binary parameter, and 0 for text.
-    func execute(_ row: [[UInt8]?], formats: [Int32]) {
-        bind(row)
+    func execute(_ rows: ArraySlice<[[UInt8]?]>, formats: [Int32]) {
+        bind(rows)
         note(call.sendQueryPrepared(handle, "", Int32(starts.count), starts, lengths, formats, 0))
     }
 
@@ -115,16 +115,16 @@ final class PostgresConnection {
 
     private func note(_ status: Int32) { if status != 1 { hasQueuedAll = false } }
 
-    private func bind(_ row: [[UInt8]?]) {
+    private func bind(_ rows: ArraySlice<[[UInt8]?]>) {
         values.removeAll()
         starts.removeAll(keepingCapacity: true)
         lengths.removeAll(keepingCapacity: true)
-        for case let value? in row {
+        for case let value? in rows.joined() {
             values.append(value)
             values.append(0 as UInt8)
         }
         var next = values.bytes.baseAddress?.assumingMemoryBound(to: CChar.self)
-        for value in row {
+        for value in rows.joined() {
             starts.append(value == nil ? nil : next)
             lengths.append(Int32(clamping: value?.count ?? 0))
             if let value { next = next?.advanced(by: value.count + 1) }

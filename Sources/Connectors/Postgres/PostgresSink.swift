@@ -6,11 +6,28 @@ import Sinks
 ///
 /// ```
 ///  BEGIN, lock and read the progress row, prepare the statement
-///  the statement for each message, update the progress row, COMMIT
+///  the statement for each message or group, update the progress row, COMMIT
 /// ```
 /// Nothing outlives the transaction, so a connection pool or a changed table does no harm. If the
 /// server refuses a row, the rows before it are committed without it.
 final class PostgresSink: SinkConnector {
+    /// A row of the progress table: the last message that was written, and the latest time of all.
+    private struct Progress {
+        var sequence: Int64 = -1
+        var milliseconds: Int64 = 0
+
+        /// After a forced recovery, new messages may have old sequence numbers.
+        func includes(_ id: SinkMessage.ID) -> Bool {
+            id.sequence <= sequence && id.time.milliseconds <= milliseconds
+        }
+
+        mutating func add(_ id: SinkMessage.ID) {
+            sequence = Int64(clamping: id.sequence)
+            milliseconds = max(milliseconds, Int64(clamping: id.time.milliseconds))
+        }
+    }
+
+    private static let groupRows = 32
     private static let byteaType: Oid = 17
     /// A transaction of this size takes no further row.
     private static let transactionBytesMax = 16 << 20
@@ -20,6 +37,8 @@ final class PostgresSink: SinkConnector {
     private let name: String
     private let context: ConnectorContext
     private let call: apus_postgres
+    /// The statement for `groupRows` messages, if it has such a form.
+    private let groupStatement: String?
     private var connection: PostgresConnection?
     /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
     private var rowsMax = rowLimits.upperBound
@@ -36,6 +55,7 @@ final class PostgresSink: SinkConnector {
                     + "libpq5, or set sinks.postgresLibrary")
         }
         call = table
+        groupStatement = destination.statement.text(rows: Self.groupRows)
         self.destination = destination
         self.name = context.remoteName(name)
         self.context = context
@@ -87,26 +107,27 @@ final class PostgresSink: SinkConnector {
         let queue = "\(name)-\(first.incarnation)-\(first.partition)"
         let (formats, stored) = try begin(connection, queue: queue)
         var rejections: [SendResult.Rejection] = []
-        var offsets: [Int] = []
-        var (handled, bytes, last) = (0, 0, stored)
+        var (offsets, rows) = ([Int](), [[[UInt8]?]]())
+        var (handled, bytes, progress) = (0, 0, stored)
         for message in batch {
-            guard bytes < Self.transactionBytesMax, message.id.incarnation == first.incarnation
-            else { break }
+            guard bytes < Self.transactionBytesMax else { break }
             defer { handled += 1 }
             do {
                 let row = try row(for: message, formats: formats)
-                guard message.id.sequence > stored else { continue }
-                connection.execute(row, formats: formats)
+                guard !progress.includes(message.id) else { continue }
+                rows.append(row)
                 offsets.append(handled)
                 bytes += row.reduce(0) { $0 + ($1?.count ?? 0) }
-                last = max(last, Int64(clamping: message.id.sequence))
+                progress.add(message.id)
             } catch {
                 rejections.append(.init(offset: handled, reason: error.reason))
             }
         }
+        let isGrouped = execute(rows, formats: formats, on: connection)
         if let table = destination.progressTable {
             connection.queue(
-                "UPDATE \(table) SET sequence = $2 WHERE queue = $1", [queue, "\(last)"])
+                "UPDATE \(table) SET sequence = $2, milliseconds = $3 WHERE queue = $1",
+                [queue, "\(progress.sequence)", "\(progress.milliseconds)"])
         }
         connection.queue("COMMIT")
         guard let refusal = try connection.finish() else {
@@ -114,6 +135,11 @@ final class PostgresSink: SinkConnector {
             return SendResult(handled: handled, rejections: rejections)
         }
         try rollBack(connection)
+        if isGrouped {
+            // Only a statement for each row shows which one is refused.
+            rowsMax /= 2
+            return try write(batch, to: connection)
+        }
         // A deferred constraint fails at COMMIT, and the caller then finds the row by halving.
         guard refusal.failure.kind == .message, refusal.command < offsets.count, !isRetry else {
             throw refusal.failure
@@ -127,10 +153,29 @@ final class PostgresSink: SinkConnector {
             rejections: before.rejections + [.init(offset: offset, reason: refusal.failure.reason)])
     }
 
-    /// Returns the format of each parameter, and the last sequence number in the table, or -1.
+    /// Queues the statements for some rows. Returns false if there is one for each row.
+    private func execute(_ rows: [[[UInt8]?]], formats: [Int32], on connection: PostgresConnection)
+        -> Bool
+    {
+        let size = Self.groupRows
+        // Preparing pays only for several groups, and not soon after a refusal.
+        let pays = rows.count >= 4 * size && rowsMax == Self.rowLimits.upperBound
+        let group = pays ? groupStatement : nil
+        let singles = group == nil ? rows.count : rows.count % size
+        for index in 0..<singles { connection.execute(rows[index...index], formats: formats) }
+        guard let group else { return false }
+        connection.prepare(group)
+        let formats = Array(repeatElement(formats, count: size).joined())
+        for start in stride(from: singles, to: rows.count, by: size) {
+            connection.execute(rows[start..<start + size], formats: formats)
+        }
+        return true
+    }
+
+    /// Returns the format of each parameter, and the partition's row of the progress table.
     private func begin(
         _ connection: PostgresConnection, queue: String?
-    ) throws(ConnectorFailure) -> (formats: [Int32], stored: Int64) {
+    ) throws(ConnectorFailure) -> (formats: [Int32], stored: Progress) {
         // An owner that has vanished or given up must not keep its locks.
         let milliseconds = destination.timeout.nanoseconds / 1_000_000
         connection.queue("BEGIN")
@@ -138,14 +183,16 @@ final class PostgresSink: SinkConnector {
         connection.queue("SET LOCAL statement_timeout = \(milliseconds)")
         if let table = destination.progressTable, let queue {
             connection.queue(
-                "INSERT INTO \(table) AS p (queue, sequence) VALUES ($1, -1) ON CONFLICT (queue) "
-                    + "DO UPDATE SET sequence = p.sequence RETURNING sequence", [queue])
+                "INSERT INTO \(table) AS p (queue, sequence, milliseconds) VALUES ($1, -1, 0) "
+                    + "ON CONFLICT (queue) DO UPDATE SET sequence = p.sequence "
+                    + "RETURNING sequence, milliseconds", [queue])
         }
         connection.prepare(destination.statement.text)
-        var (formats, stored): ([Int32], Int64) = ([], -1)
+        var (formats, stored) = ([Int32](), Progress())
         let refusal = try connection.finish { result in
             if call.ntuples(result) == 1 {
-                stored = Int64(String(nullable: call.getvalue(result, 0, 0))) ?? -1
+                stored.sequence = Int64(String(nullable: call.getvalue(result, 0, 0))) ?? -1
+                stored.milliseconds = Int64(String(nullable: call.getvalue(result, 0, 1))) ?? 0
             }
             formats = (0..<call.nparams(result)).map {
                 call.paramtype(result, $0) == Self.byteaType ? 1 : 0

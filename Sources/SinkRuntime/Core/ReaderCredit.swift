@@ -54,7 +54,7 @@ package struct ReaderCredit {
     }
 
     /// Decodes a block of pushed entries, and calls `body` for each new one. The message is nil if
-    /// its record is damaged. Of its ID, only the sequence number is set.
+    /// its record is damaged. Its ID lacks incarnation and partition.
     package mutating func receive(
         _ block: [UInt8], now: Instant, _ body: (SinkMessage?, QueueReceipt) -> Void
     ) {

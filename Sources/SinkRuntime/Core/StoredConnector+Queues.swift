@@ -24,6 +24,9 @@ extension StoredConnector {
     /// The client ID with which it publishes.
     var publisher: [UInt8] { role == .sink ? origin : Array("$source/\(name)".utf8) }
 
+    /// The publisher in the dead letters of what it has received.
+    var inboundPublisher: [UInt8] { Array("$\(role)/\(name)".utf8) }
+
     /// Names it in errors and in the log.
     package var subject: String { "\(role) '\(name)'" }
 }

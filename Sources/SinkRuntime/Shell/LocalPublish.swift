@@ -10,6 +10,12 @@ import Sinks
 /// It has no timeout: a full sink or a missing quorum delays the responses, and publishing again
 /// would only duplicate the messages. Confined to the channel's thread.
 struct LocalPublish {
+    private enum Request {
+        /// The number of its response.
+        case open(UInt32)
+        case done(ConnectorFailure?)
+    }
+
     private static let rejections: [AdminFailure: String] = [
         .topicInvalid: "the topic is reserved, or exceeds the tenant's limits",
         .propertyInvalid: "a property is invalid, or there are too many",
@@ -21,8 +27,7 @@ struct LocalPublish {
 
     let startedAt = EventLoop.clock
     private let channel: NodeChannel
-    /// For each message, the number of its response, or why it was not published.
-    private var requests: [Result<UInt32, ConnectorFailure>] = []
+    private var requests: [Request] = []
     private var responded = 0
     private var rejections: [SendResult.Rejection] = []
     private var firstFailure: (offset: Int, failure: ConnectorFailure)?
@@ -33,6 +38,7 @@ struct LocalPublish {
     ) {
         self.channel = channel
         let publisher = record.publisher
+        channel.beginBatch()
         for original in batch {
             do throws(TemplateError) {
                 let source = try shape?.apply(to: original) ?? original
@@ -42,9 +48,17 @@ struct LocalPublish {
                 message.expirySeconds = source.expiry
                 message.properties = AdminProperties(encoded: source.properties) ?? .init()
                 let publish = AdminPublish(tenant: record.tenant, message: message)
-                requests.append(.success(channel.send(.publish(publish))))
+                let number = channel.send(.publish(publish))
+                guard let response = channel.take(number) else {
+                    requests.append(.open(number))
+                    continue
+                }
+                let failure = Self.failure(response)
+                requests.append(.done(failure))
+                // The worker does not know of a request that its full mailbox has refused.
+                if let failure, failure.kind != .message { break }
             } catch {
-                requests.append(.failure(ConnectorFailure(.message, error.reason)))
+                requests.append(.done(ConnectorFailure(.message, error.reason)))
             }
         }
     }
@@ -56,8 +70,8 @@ struct LocalPublish {
         while responded < requests.count {
             let failure: ConnectorFailure?
             switch requests[responded] {
-            case .failure(let known): failure = known
-            case .success(let number):
+            case .done(let known): failure = known
+            case .open(let number):
                 guard let response = channel.take(number) else { return nil }
                 failure = Self.failure(response)
             }

@@ -82,6 +82,9 @@ final class NodeChannel: Sendable {
         return number
     }
 
+    /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
+    func beginBatch() { mail.withLock { $0.lastNumber |= ConnectorTicket.batchMask } }
+
     /// Returns the response if it has arrived.
     func take(_ number: UInt32) -> AdminResponse? {
         let bytes = mail.withLock { mail in

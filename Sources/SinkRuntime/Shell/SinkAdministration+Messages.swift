@@ -42,16 +42,11 @@ extension SinkAdministration {
     }
 
     /// Moves up to `limit` of the oldest dead letters to the end of the sink's queues. `remaining`
-    /// counts those of them for which there was no time.
+    /// counts those of them for which there was no time. Those that a two-way bridge has received
+    /// move to the end of the dead letters instead.
     package func replayDeadLetters(of record: StoredConnector, limit: Int) throws(SinkError)
         -> (replayed: Int, remaining: Int)
     {
-        guard try ConnectorDefinition(record).sink?.isTwoWay == false else {
-            throw SinkError(
-                .conflict,
-                "the dead letters of a two-way bridge come from both directions, and cannot be "
-                    + "replayed; publish them again")
-        }
         let queue = SinkQueue(record.deadLetterQueue, channel)
         let seen = try queue.summary()
         // Letters that return during the replay are not replayed again.
@@ -59,35 +54,48 @@ extension SinkAdministration {
         guard wanted > 0 else { return (0, 0) }
         let epoch = try queue.attach(after: seen, limits: seen.limits).epoch
         defer { queue.detach(epoch) }
+        let limits = try ConnectorDefinition(record).deadLetterLimits
+        try queue.configure([], limits, as: epoch)
         let reader = QueueReader(
             queue, epoch, window: (SinkLimits.writeMessages, SinkLimits.writeBytes))
-        var count = 0
+        var (count, replayed) = (0, 0)
         while count < wanted, EventLoop.clock < deadline, !channel.isClosed {
             let signals = channel.wakeup.count
-            count += try replayPage(reader, to: record, limit: wanted - count)
+            let page = try replayPage(reader, to: record, limit: wanted - count)
+            (count, replayed) = (count + page.read, replayed + page.replayed)
             channel.wakeup.wait(after: signals, until: min(reader.deadline, deadline))
         }
-        return (count, wanted - count)
+        return (replayed, wanted - count)
     }
 
     private func replayPage(_ reader: QueueReader, to record: StoredConnector, limit: Int)
-        throws(SinkError) -> Int
+        throws(SinkError) -> (read: Int, replayed: Int)
     {
-        var (messages, receipts) = ([SinkMessage](), [QueueReceipt]())
+        typealias Entries = [(message: SinkMessage, receipt: QueueReceipt)]
+        var (outbound, inbound) = (Entries(), Entries())
         try reader.read { letter, receipt in
-            guard messages.count < limit else { return }
-            messages.append(letter)
-            messages[messages.count - 1].removeReason()
-            receipts.append(receipt)
+            guard outbound.count + inbound.count < limit else { return }
+            if letter.clientID == record.inboundPublisher {
+                return inbound.append((letter, receipt))
+            }
+            outbound.append((letter, receipt))
+            outbound[outbound.count - 1].message.removeReason()
         }
-        let isDone = try SinkQueue.append(messages, to: record, channel)
-        reader.finish(zip(receipts, isDone).filter(\.1).map(\.0))
-        try reader.flush()
-        guard !isDone.contains(false) else {
-            throw SinkError(
-                .conflict, "\(record.subject) is full; replay the rest when it has room")
+        func finish(_ entries: Entries, _ isDone: [Bool], orElse problem: String) throws(SinkError)
+        {
+            reader.finish(zip(entries, isDone).filter(\.1).map(\.0.receipt))
+            try reader.flush()
+            if isDone.contains(false) { throw SinkError(.conflict, problem) }
         }
-        return messages.count
+        try finish(
+            outbound, SinkQueue.append(outbound.map(\.message), to: record, channel),
+            orElse: "\(record.subject) is full; replay the rest when it has room")
+        if !inbound.isEmpty {
+            try finish(
+                inbound, reader.queue.append(inbound.map(\.message)),
+                orElse: "the dead letters are full; raise deadLetters.queueBytes, and replay again")
+        }
+        return (outbound.count + inbound.count, outbound.count)
     }
 
     /// Discards the oldest message of a partition that is paused or failing.

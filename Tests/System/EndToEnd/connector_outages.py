@@ -57,7 +57,7 @@ class OutageTests(harness.ClusterTest):
         # What the sources publish is read through a sink too.
         self.inbound = running(self, Web())
         self.database.run("CREATE TABLE m (n serial, id text, topic text, time timestamptz, payload text);"
-                          "CREATE TABLE progress (queue text PRIMARY KEY, sequence bigint)")
+                          "CREATE TABLE progress (queue text PRIMARY KEY, sequence bigint, milliseconds bigint)")
         with self.mosquitto.connect("reader", clean=False) as client:
             client.subscribe("out/#")
         self.kafka.produce("in", [("kafka", 0)])

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Compares an HTTP sink with a persistent subscriber on one node: measure_sinks.py [BACKLOG [LIVE]].
+"""Compares sinks with a persistent subscriber on one node: measure_sinks.py [BACKLOG [LIVE [RECEIVER...]]].
 
 Each gets LIVE messages while it keeps up. Then it gets a BACKLOG, the node restarts, and the backlog drains. All
 packets have the same size, so the clients handle them by slicing and take little of the processor.
 """
 
+import contextlib
 import http.server
 import pathlib
 import re
@@ -13,6 +14,7 @@ import sys
 import threading
 import time
 
+import destinations
 import harness
 from mqtt_client import prefixed
 
@@ -49,11 +51,17 @@ class Subscriber:
             reply = bytearray(b"\x40\x02\0\0" * count)
             for byte in range(2):
                 reply[2 + byte::4] = data[len(HEAD) + byte:count * PACKET_BYTES:PACKET_BYTES]
-            socket.sendall(reply)
-            self.count += count
-            if not (more := socket.recv(1 << 20)):
+            try:
+                socket.sendall(reply)
+                self.count += count
+                if not (more := socket.recv(1 << 20)):
+                    return
+            except ConnectionError:
                 return
             data = data[count * PACKET_BYTES:] + more
+
+    def has(self, count):
+        return self.count >= count
 
     def pause(self):
         self.client.socket.sendall(b"\xe0\0")
@@ -63,16 +71,39 @@ class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
-        self.server.count += self.rfile.read(int(self.headers["Content-Length"])).count(b"{")
+        self.rfile.read(int(self.headers["Content-Length"]))
         self.wfile.write(b"HTTP/1.1 204 No Content\r\n\r\n")
 
 
-class Sink(http.server.ThreadingHTTPServer):
-    def __init__(self, node):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.node, self.count = node, 0
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-        node.api("PUT", "/sinks/s", {"topics": ["data/#"], "http": {"url": f"http://127.0.0.1:{self.server_port}"}})
+def start_destination(kind, cluster, stack):
+    """Returns the destination's part of a definition."""
+    if kind == "http":
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        return {"url": f"http://127.0.0.1:{server.server_port}"}
+    if kind == "mqtt":
+        return {"address": cluster.start()[0].listeners["tcp"]}
+    if kind == "republish":
+        return {"topic": "copy/${topic}"}
+    server = {"kafka": destinations.Kafka, "postgres": destinations.Postgres}[kind]()
+    stack.enter_context(contextlib.closing(server)).start()
+    if kind == "kafka":
+        return {"servers": [server.address], "topic": "data"}
+    cluster.write("postgres.secret", server.password)
+    server.run("CREATE TABLE data (id text, topic text, time timestamptz, payload text)")
+    return server.login() | {"table": "data"}
+
+
+class Sink:
+    def __init__(self, node, destination):
+        self.node = node
+        assert node.api("PUT", "/sinks/s", {"topics": ["data/#"]} | destination).status == 201
+
+    def has(self, _):
+        time.sleep(0.05)
+        status = self.node.api("GET", "/sinks/s").json
+        assert status["deadLetters"] == status["dropped"] == 0, status
+        return status["state"] == "running" and status["backlog"] == 0
 
     def resume(self):
         assert self.node.api("POST", "/sinks/s/resume").status == 200
@@ -101,22 +132,26 @@ def measure(name, node, count, action, is_done):
 
 
 def run(kind, backlog=5_000_000, live=1_000_000):
-    print(kind.__name__)
-    with harness.Cluster() as cluster:
-        (node,) = cluster.start(1, {"tenantDefaults.SessionInboxSize": 2 * backlog})
-        receiver = kind(node)
+    print(kind)
+    with harness.Cluster() as cluster, contextlib.ExitStack() as stack:
+        options = {"tenantDefaults.SessionInboxSize": 2 * backlog, "sinks.secretsDirectory": cluster.directory}
+        (node,) = cluster.start(1, options)
+        if kind == "subscriber":
+            receiver = Subscriber(node)
+        else:
+            receiver = Sink(node, {kind: start_destination(kind, cluster, stack)})
         receiver.resume()
-        measure("live", node, live, lambda: publish(node, live), lambda: receiver.count >= live)
+        measure("live", node, live, lambda: publish(node, live), lambda: receiver.has(live))
         receiver.pause()
         measure("queue", node, backlog, lambda: publish(node, backlog), lambda: True)
-        node.stop()
+        assert node.stop() == 0, node.log
         start = time.monotonic()
         node.start()
         print(f"  start: {time.monotonic() - start:.1f} s")
-        measure("drain", node, backlog, receiver.resume, lambda: receiver.count >= live + backlog)
+        measure("drain", node, backlog, receiver.resume, lambda: receiver.has(live + backlog))
         receiver.pause()
 
 
 if __name__ == "__main__":
-    for receiver_kind in (Sink, Subscriber):
-        run(receiver_kind, *map(int, sys.argv[1:]))
+    for receiver_kind in sys.argv[3:] or ("subscriber", "http", "mqtt", "kafka", "postgres", "republish"):
+        run(receiver_kind, *map(int, sys.argv[1:3]))

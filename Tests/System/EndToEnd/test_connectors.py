@@ -247,6 +247,31 @@ class BridgeTests(ConnectorTest):
         self.assert_receives(reader, "next")
         self.expect(backlog=0, deadLetters=1)
 
+    def test_a_message_that_is_refused_for_now_is_not_overtaken(self):
+        web, other = running(self, Web()), self.enterContext(harness.Cluster()).start()[0]
+        other.api("PUT", "/sinks/s", {"topics": ["t/#"], "queueBytes": "1KiB", "http": {"url": web.url}})
+        other.api("POST", "/sinks/s/pause")
+        self.create(mqtt={"address": other.listeners["tcp"]}, batch={"messages": 3, "delay": "500ms"})
+        payloads = ["1" * 600, "2" * 600, "3"]
+        self.publish(*payloads)
+        self.expect("0x97", state="retrying", backlog=2)
+        other.api("POST", "/sinks/s/resume")
+        wait_until(lambda: len(web.messages()) >= 3)
+        self.assertEqual([payload for _, payload in web.messages()], payloads)
+
+    def test_a_two_way_bridge_replays_only_what_it_should_have_sent(self):
+        remote = running(self, Mosquitto())
+        reader, bridge = self.subscriber(remote), {"address": remote.address, "inbound": {"topics": ["in/#"]}}
+        self.create(mqtt=bridge | {"payload": "${payload.missing}"})
+        self.expect(state="running")
+        reader.publish("in" + "/deep" * 190, "too many levels")
+        self.publish("out")
+        self.expect(deadLetters=2)
+        self.node.api("PUT", self.path, {"topics": ["t/#"], "mqtt": bridge})
+        self.assertEqual(self.node.api("POST", self.path + "/dead-letters/replay").json["replayed"], 1)
+        self.assert_receives(reader, "out")
+        self.expect(backlog=0, deadLetters=1)
+
     def test_an_idle_bridge_notices_a_stalled_broker(self):
         remote = running(self, Mosquitto())
         self.create(mqtt={"address": remote.address, "timeout": "500ms"})
@@ -357,11 +382,26 @@ class PostgresTests(ConnectorTest):
         self.database.start()
         self.expect(backlog=0, deadLetters=3)
         # The next message now looks like one that an earlier owner has committed.
-        self.database.run("UPDATE apus_progress SET sequence = sequence + 1")
+        self.database.run("UPDATE apus_progress SET sequence = sequence + 1, milliseconds = 2 * milliseconds")
         self.publish('{"temperature": 5}', '{"temperature": 6}', topic=f"machines/{machine}/data")
         self.expect(backlog=0)
+        # And this one like a new message after a forced recovery has lost the end of the queue.
+        self.database.run("UPDATE apus_progress SET sequence = sequence + 9, milliseconds = 1")
+        self.publish('{"temperature": 7}', topic=f"machines/{machine}/data")
+        self.expect(backlog=0)
         rows = self.database.rows("SELECT machine, temperature FROM readings")
-        self.assertEqual(rows, [(machine, value) for value in (1, 2, None, 4, 6)])
+        self.assertEqual(rows, [(machine, value) for value in (1, 2, None, 4, 6, 7)])
+
+    def test_a_backlog_is_written_in_groups_and_in_order(self):
+        self.database.run("CREATE TABLE counts (n serial, topic bytea, value int CHECK (value <> 200))")
+        statement = "INSERT INTO counts (topic, value) VALUES (${topic}, ${payload});"
+        self.create(postgres=self.database.login() | {"statement": statement}, batch={"messages": 150, "delay": "1s"})
+        self.node.api("POST", self.path + "/pause")
+        self.publish(*map(str, range(300)))
+        self.node.api("POST", self.path + "/resume")
+        self.expect(backlog=0, deadLetters=1)
+        rows = self.database.rows("SELECT value FROM counts ORDER BY n")
+        self.assertEqual(rows, [(number,) for number in range(300) if number != 200])
 
     def test_a_missing_table_blocks_until_it_is_created(self):
         self.create(postgres=self.database.login() | {"table": "raw", "tls": {"authoritiesFile": "server.crt"}})

@@ -1,12 +1,13 @@
 """The queues, ownership and operation of sinks, with an HTTP server as the destination."""
 
 import signal
+import tarfile
 import urllib.parse
 
 import harness
 from harness import wait_until
 from mock_server import MockServer
-from mqtt_client import PUBACK, PUBREC
+from mqtt_client import PUBACK, PUBREC, prefixed
 
 
 class Destination(MockServer):
@@ -211,6 +212,32 @@ class SingleNodeTests(SinkTest):
         # Both clusters now use the same sequence numbers, but never the same IDs.
         self.call(200, "POST", "/sinks/saved/resume")
         wait_until(lambda: len(server.payloads()) == 7)
+
+
+class UpgradedNodeTests(SinkTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(harness.Cluster())
+        with tarfile.open(harness.ROOT / "Tests/System/Compatibility/02dc78f8/single.tar.xz") as archive:
+            archive.extractall(cls.cluster.directory)
+        (cls.node,) = cls.cluster.start()
+
+    def test_a_sink_needs_a_finalized_upgrade_and_then_takes_bursts(self):
+        problem = self.call(409, "PUT", "/sinks/early", {"topics": ["a"], "republish": {"topic": "b"}})
+        self.assertEqual(problem["code"], "notFinalized")
+        self.assertIn("apus ctl cluster finalize", problem["detail"])
+        self.ctl("cluster", "finalize")
+        for name, fields in {"one": {}, "two": {"partitions": 2}, "small": {"queueBytes": "2KiB"}}.items():
+            server, client = self.sink(name, **fields), self.connect(self.node, name, version=4)
+            bodies = [prefixed(f"{name}/{number % 4}") + bytes([1, number]) + b"m%d" % number for number in range(100)]
+            # The second burst finds its routes cached, and is stored in batches.
+            for _ in range(2):
+                client.socket.sendall(b"".join(bytes([0x32, len(body)]) + body for body in bodies))
+                for _ in bodies:
+                    client.expect(PUBACK)
+            self.wait_for(name, backlog=0, delivered=200)
+            for number in range(4):
+                self.assertEqual(server.payloads(f"{name}/{number}"), numbered(100)[number::4] * 2)
 
 
 class ClusterTests(SinkTest):

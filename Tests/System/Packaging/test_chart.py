@@ -142,6 +142,13 @@ class ChartTest(unittest.TestCase):
         version = run(STAGE / "bin/apus", "--version").stdout.split()[0]
         self.assertEqual(yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"], version)
 
+    def test_secrets_of_sinks_have_a_folder_of_their_own(self):
+        rendered = template(ANONYMOUS | {"secrets": {"sinks": "logins"}})
+        pod = by_name(rendered, "StatefulSet")["trial-apus"]["spec"]["template"]["spec"]
+        (volume,) = [one["name"] for one in pod["volumes"] if one.get("secret", {}).get("secretName") == "logins"]
+        (path,) = [one["mountPath"] for one in pod["containers"][0]["volumeMounts"] if one["name"] == volume]
+        self.assertIn(f"secretsDirectory: {path}\n", rendered.stdout)
+
     def test_unsafe_and_misspelled_values_are_refused(self):
         for values, error in [
             ({"replicaCount": 2}, "at least 3"),

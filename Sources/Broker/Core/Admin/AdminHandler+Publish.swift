@@ -5,6 +5,7 @@ import Policy
 /// Messages that are published through the HTTP API.
 extension AdminHandler {
     func publish(_ publish: AdminPublish, _ ticket: UInt64) {
+        guard failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
         guard let tenant = admit(publish, ticket) else { return }
         withMessage(publish.message, tenant) { message in
             worker.publish(&message, .admin(ticket))
@@ -14,6 +15,9 @@ extension AdminHandler {
     /// Returns the tenant if the message may be published. Otherwise fails the request.
     func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
         func refuse(_ failure: AdminFailure) -> TenantSlot? {
+            if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
+                failedBatches.insert(ticket)
+            }
             respond(ticket, .refused(failure))
             return nil
         }
@@ -55,6 +59,7 @@ extension AdminHandler {
     }
 
     func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
+        if outcome.isRepeatedByClient { failedBatches.insert(ticket) }
         switch outcome {
         case .success: respond(ticket, .published(.delivered))
         case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))

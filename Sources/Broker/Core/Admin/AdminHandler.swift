@@ -18,6 +18,7 @@ final class AdminHandler<Port: WorkerPort> {
     var remoteRequests = RemoteRequestTable()
     var forwarded = ForwardedRequestTable()
     var pushes = ConnectorPushes()
+    var failedBatches = FailedBatches()
 
     var worker: Worker<Port> {
         guard let owner else { invariantFailed("the admin handler has no worker") }

@@ -7,6 +7,8 @@
 /// that token, and the queue's entries arrive as responses to it.
 package enum ConnectorTicket {
     package static let channelMask: UInt32 = 1 << 30 - 1
+    /// The publishes of one batch have numbers that differ only in these bits.
+    package static let batchMask: UInt32 = 1_023
 
     package static func make(channel: UInt32, number: UInt32) -> UInt64 {
         1 << 62 | UInt64(channel & channelMask) << 32 | UInt64(number)
@@ -16,4 +18,8 @@ package enum ConnectorTicket {
     package static func matches(_ ticket: UInt64) -> Bool { ticket >> 62 == 1 }
 
     static func channel(of ticket: UInt64) -> UInt32 { UInt32(ticket >> 32) & channelMask }
+
+    static func batch(of ticket: UInt64) -> UInt32 {
+        UInt32(truncatingIfNeeded: ticket) & ~batchMask
+    }
 }

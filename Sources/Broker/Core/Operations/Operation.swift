@@ -140,7 +140,7 @@ enum PublishOrigin {
         // The MQTT version of a QoS 2 publisher with a persistent session is not known here.
         case .outbox(let task): return task.ready?.isWill == false
         // A source that repeated a refused message would put it behind its later ones.
-        case .admin(let ticket): return ConnectorTicket.matches(ticket)
+        case .admin: return isConnector
         case .none, .group: return false
         }
     }

@@ -86,8 +86,10 @@ extension Worker {
             receivers: batch.receivers)
         task.returning = returned
         task.isShared = returned != nil
-        // An outbox has a window, and would repeat a refused insert behind its later ones.
-        let isBounded = input.reading != nil || progress.origin.outboxSource != nil
+        // An outbox or a source has a window, and would repeat a refused insert behind later ones.
+        let isBounded =
+            input.reading != nil || progress.origin.outboxSource != nil
+            || progress.origin.isConnector
         guard propose(batch, task, mayExceedLimits: isBounded) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.
@@ -162,6 +164,7 @@ extension Worker {
         guard let tracker = task.tracker else { return }
         // The connection must stop publishing now, and not only when the other legs have ended.
         let origin = trackers[tracker].pointee.origin
+        if case .admin(let ticket) = origin { admin.failedBatches.insert(ticket) }
         if trackers[tracker].pointee.remaining > 1, origin.connection != nil {
             finish(origin, .unknown)
         }

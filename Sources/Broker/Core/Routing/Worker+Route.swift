@@ -126,7 +126,9 @@ extension Worker {
             finish(origin, .refused(.implementationSpecificError))
             return true
         }
-        guard departures.isCancelled(origin) else { return false }
+        guard departures.isCancelled(origin) || admin.failedBatches.contains(origin) else {
+            return false
+        }
         refuseUnrouted(message, origin, .storeError)
         return true
     }

@@ -178,7 +178,7 @@ extension InboxMachine {
     ) -> Int {
         let session = sessions[index]
         guard let terms = insertion.head.terms, !terms.hasStaleRoutes, insertion.head.source == nil,
-            session.pointee.kind == .stored, !session.pointee.isSinkQueue,
+            session.pointee.kind == .stored,
             let queue = session.pointee.queue, queue.paged == nil,
             var entry = queue.entries.last
         else { return 0 }

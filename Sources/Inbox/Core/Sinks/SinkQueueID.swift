@@ -28,6 +28,11 @@ package enum SinkQueueID {
         id.first == 0 && id.starts(with: prefix)
     }
 
+    /// Whether this partition is the only one of its sink, and so takes every topic.
+    package static func isOnlyPartition(_ id: UnsafeRawBufferPointer) -> Bool {
+        id.suffix(partitionBytes).elementsEqual("/01-00".utf8)
+    }
+
     /// The partition of a topic. It is the same on every node and in every release.
     package static func partition(of topic: UnsafeRawBufferPointer, among count: Int) -> Int {
         count <= 1 ? 0 : Int(BucketHash.hash(topic) % UInt64(count))

@@ -5,21 +5,20 @@ import MQTT
 package struct SinkMessage: Sendable {
     /// Identifies a message of a sink. Every copy of the message has the same ID.
     package struct ID: Hashable, Sendable, CustomStringConvertible {
+        /// When the message was published. It keeps IDs unique when sequence numbers repeat, as
+        /// they do after a forced recovery has lost the end of a queue.
+        package var time = WallTime.zero
         /// Distinguishes the queue from earlier ones of the same name.
-        package var incarnation: UInt64
-        package var partition: Int
-        package var sequence: UInt64
+        package var incarnation: UInt64 = 0
+        package var partition = 0
+        package var sequence: UInt64 = 0
 
-        package init(incarnation: UInt64, partition: Int, sequence: UInt64) {
-            self.incarnation = incarnation
-            self.partition = partition
-            self.sequence = sequence
-        }
-
-        package var description: String { "\(incarnation)-\(partition)-\(sequence)" }
+        package var description: String { String(lossy: ByteWriter.collect(write)) }
 
         /// Appends `description`.
         package func write(to writer: inout ByteWriter) {
+            writer.append(decimal: time.milliseconds)
+            writer.append(ascii: "-")
             writer.append(decimal: incarnation)
             writer.append(ascii: "-")
             writer.append(decimal: UInt64(clamping: partition))
@@ -28,7 +27,7 @@ package struct SinkMessage: Sendable {
         }
     }
 
-    package var id = ID(incarnation: 0, partition: 0, sequence: 0)
+    package var id = ID()
     package var topic: [UInt8]
     package var payload: [UInt8]
     /// The publisher.
@@ -37,8 +36,6 @@ package struct SinkMessage: Sendable {
     package var properties: [UInt8] = []
     /// The key of a record from Kafka.
     package var key: [UInt8]?
-    /// When the message was published.
-    package var time = WallTime.zero
     package var qos = QoS.atLeastOnce
     package var retain = false
     /// The seconds until the message expires.
@@ -47,6 +44,12 @@ package struct SinkMessage: Sendable {
     package init(topic: [UInt8], payload: [UInt8]) {
         self.topic = topic
         self.payload = payload
+    }
+
+    /// When the message was published.
+    package var time: WallTime {
+        get { id.time }
+        set { id.time = newValue }
     }
 
     package func forEachUserProperty(

@@ -43,6 +43,23 @@ package struct SQLStatement: Sendable {
 
     package var parameterCount: Int { parameters.count }
 
+    /// The text that inserts several rows at once. Nil unless this is a plain INSERT of its
+    /// parameters, because another statement may depend on the rows before it.
+    package func text(rows: Int) -> String? {
+        func tuple(_ row: Int) -> String {
+            let numbers = parameters.indices.map { "$\(row * parameters.count + $0 + 1)" }
+            return "(" + numbers.joined(separator: ",") + ")"
+        }
+        let dense = String(lossy: text.utf8.filter { !$0.isBlank && $0.scalar != ";" }).lowercased()
+        guard dense.hasPrefix("insertinto"), !dense.contains("select"),
+            let clause = ["", " on conflict do nothing"].first(where: {
+                dense.hasSuffix("values" + tuple(0) + $0.filter { $0 != " " })
+            }), let start = text.utf8.lastIndex(of: UInt8(ascii: "("))
+        else { return nil }
+        let tuples = (0..<rows).map(tuple).joined(separator: ",")
+        return String(lossy: text.utf8[..<start]) + tuples + clause
+    }
+
     /// Nil stands for NULL.
     package func values(for message: SinkMessage) throws(TemplateError) -> [[UInt8]?] {
         var fields = MessageFields(message)
