@@ -48,7 +48,7 @@ final class CustomSinkConnector: SinkConnector {
             sink: sink.name, partition: context.partition, options: options,
             deliveries: messages.map { ApusNode.Delivery($0, of: sink.tenant) })
         let task = Task { [custom, result, wakeup] in
-            let outcome = await Self.call(custom, batch)
+            let outcome = await CustomSinkConnector.call(custom, batch)
             result.withLock { $0 = outcome }
             wakeup.signal()
         }
