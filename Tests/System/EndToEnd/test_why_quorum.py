@@ -1,6 +1,7 @@
 """Asks `why` on a node that has lost its quorum. It takes two timeouts, so it has a file of its own."""
 
 import harness
+from mqtt_client import Closed
 
 
 class LostQuorumTests(harness.ClusterTest):
@@ -10,7 +11,9 @@ class LostQuorumTests(harness.ClusterTest):
         publisher = self.connect(self.node, "pub", timeout=harness.PATIENCE_SECONDS)
         for node in self.nodes[1:]:
             node.kill()
-        harness.wait_until(lambda: publisher.publish("a/b") >= 128, "the node refuses publishes")
+        with self.assertRaises(Closed) as closed:
+            harness.wait_until(lambda: publisher.publish("a/b") >= 128, "the node closes its clients")
+        self.assertEqual(closed.exception.code, 0x8B)
         result = self.node.api("GET", "/why?client=sub&topic=a/b").json
         self.assertEqual([finding["code"] for finding in result["findings"]], ["storeUnavailable"])
         self.assertEqual([drop["reason"] for drop in result["drops"]], ["storeError"])

@@ -44,7 +44,8 @@ extension Worker {
         return StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {
                 guard let leader = $0.leader?.node else { return true }
-                return host.isWithoutLeader($0.id) || remoteRanges.isSilent($0, at: now)
+                return host.isWithoutLeader($0.id, overdueAt: now)
+                    || remoteRanges.isSilent($0, at: now)
                     || view.lacksQuorum($0) || view.excluded.contains(leader)
             }.map { "\(store) range \($0.id.number)" }
             let hasHole = client.map.tiling(store, .all) == nil

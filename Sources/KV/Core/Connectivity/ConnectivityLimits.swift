@@ -29,6 +29,8 @@ package enum ConnectivityLimits {
     /// For this long after a broken link or a lost quorum, a slow response is attributed to it.
     package static let recoveryTime = Duration.seconds(5)
 
+    /// How long a range may have no leader before the node is not ready. Requests wait meanwhile.
+    package static let leaderGapMax = Duration.milliseconds(500)
     /// How long a voter is behind before it no longer counts towards the tolerated failures, and
     /// before its node is not ready.
     package static let laggingAfter = Duration.seconds(2)

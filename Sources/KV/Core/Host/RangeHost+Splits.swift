@@ -210,7 +210,7 @@ extension RangeHost {
         guard let update = try? Leadership(bytes, reader: &reader) else {
             invariantFailed("leadership update of \(replica.descriptor.id) cannot be read")
         }
-        replica.leaderNode = update.leader
+        replica.knownLeader.record(update.leader, at: now)
         let isNewTerm = update.term > replica.descriptor.leaderTerm
         replica.descriptor.leaderTerm = max(update.term, replica.descriptor.leaderTerm)
         // Every worker on the leader's node knows the range's home worker, so addressing worker 0

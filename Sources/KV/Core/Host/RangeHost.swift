@@ -129,9 +129,11 @@ package final class RangeHost {
             }
     }
 
-    /// Whether a range is homed here and has no known leader.
-    package func isWithoutLeader(_ range: RangeID) -> Bool {
+    /// Whether a range is homed here and has no known leader. With `overdueAt`, the short gap of a
+    /// transfer or a split does not count.
+    package func isWithoutLeader(_ range: RangeID, overdueAt: Instant? = nil) -> Bool {
         guard let replica = replicaByID[range] else { return false }
+        if let overdueAt, !replica.knownLeader.isOverdue(at: overdueAt) { return false }
         return !replica.isLeading && replica.leaderNode == nil && !isDismissed(replica)
     }
 

@@ -34,7 +34,8 @@ final class RangeReplica {
     /// Whether this replica is the leader. Only the leader sends responses.
     var isLeading = true
     /// The node that leads, as far as consensus knows.
-    var leaderNode: NodeID?
+    var leaderNode: NodeID? { knownLeader.node }
+    var knownLeader = KnownLeader()
     /// The entry that this turn will propose; empty outside a turn.
     var draft: EntryDraft
     /// The range time: the largest leader timestamp in the log so far.

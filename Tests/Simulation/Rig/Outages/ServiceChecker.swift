@@ -9,6 +9,7 @@ import Base
 /// - Any other node has no clients, and refuses a CONNECT at once.
 ///
 /// A node that the outage spares is never declared dead, and keeps its clients if a majority exists.
+/// Splits and leader moves make no node unready.
 final class ServiceChecker {
     static let settlingTime = Duration.seconds(10)
 
@@ -72,7 +73,12 @@ final class ServiceChecker {
                 check(outcome, of: probe, &journal)
             }
         }
-        if rig.now >= steadyFrom, let outage { checkMajority(outage, &journal) }
+        guard rig.now >= steadyFrom else { return }
+        if let outage {
+            checkMajority(outage, &journal)
+        } else if !probes.allSatisfy(\.isReady) {
+            fail("unready without an outage: \(obstacles)", &journal)
+        }
     }
 
     /// Whether the outage alone tells if nodes serve. Otherwise that depends on where the voters
@@ -107,7 +113,7 @@ final class ServiceChecker {
         if let majority, probes.allSatisfy({ $0.isReady == majority.contains($0.node) }) { return }
         let ready = probes.filter(\.isReady).map(\.node)
         if let majority, isDecided {
-            fail("the ready nodes changed from \(majority) to \(ready)", &journal)
+            fail("the ready nodes changed from \(majority) to \(ready): \(obstacles)", &journal)
         }
         majority = ready
         if !outage.connects(ready) { fail("ready nodes \(ready) are not connected", &journal) }
