@@ -78,8 +78,9 @@ package enum ConnectorDefinition: Sendable {
 extension QueueLimits {
     /// The limits of a sink's queue. 0 bytes means that only the node's budget applies.
     init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
+        // No queue gets this long. With 0, `QUEUE_NEARLY_FULL` would be reported only once.
         self.init(
-            messagesMax: 0, bytesMax: UInt64(bytes),
+            messagesMax: .max / 2, bytesMax: UInt64(bytes),
             policy: whenFull == .refuse ? .backpressure : .dropOldest)
     }
 }

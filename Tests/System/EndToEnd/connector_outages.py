@@ -14,9 +14,10 @@ import unittest
 
 import harness
 from destinations import Kafka, Mosquitto, Postgres, Web, running
+from mqtt_client import PUBACK, prefixed
 
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", 60))
-# The mock cluster keeps 5 MiB for each partition.
+# The mock cluster keeps 5 MiB for each partition, so it does not get the topic of the bulk publisher.
 MESSAGES_PER_SECOND = 40
 
 
@@ -33,6 +34,20 @@ class Publisher(threading.Thread):
             with contextlib.suppress(OSError), contextlib.closing(next(self.brokers).connect()) as client:
                 while not self.stopping.wait(1 / MESSAGES_PER_SECOND):
                     self.count += client.publish(self.topic, str(self.count)) < 128
+
+
+class BulkPublisher(Publisher):
+    """Has 50 messages in flight, and repeats those that were not acknowledged."""
+
+    def run(self):
+        while not self.stopping.wait(0.1):
+            with contextlib.suppress(OSError), contextlib.closing(next(self.brokers).connect(version=4)) as client:
+                while not self.stopping.wait(1 / MESSAGES_PER_SECOND):
+                    bodies = [prefixed(self.topic) + bytes([1, n]) + b"%d" % (self.count + n) for n in range(50)]
+                    client.socket.sendall(b"".join(bytes([0x32, len(body)]) + body for body in bodies))
+                    for _ in bodies:
+                        client.expect(PUBACK)
+                        self.count += 1
 
 
 def stored_messages(broker):
@@ -66,7 +81,8 @@ class OutageTests(harness.ClusterTest):
         self.definitions = {
             "/sinks/inbound": {"topics": ["in/#"], "http": {"url": self.inbound.url}},
             "/sinks/http": out | {"http": {"url": self.web.url}},
-            "/sinks/kafka": out | {"kafka": servers | {"topic": "out"}},
+            "/sinks/kafka": out | {"kafka": servers | {"topic": "out"}, "topics": ["out/+"]},
+            "/sinks/republish": out | {"republish": {"topic": "in/${topic}"}},
             "/sinks/postgres": out | {"postgres": self.database.login() | {"table": "m", "progressTable": "progress"}},
             "/sinks/bridge": {
                 "topics": ["out/#"], "mqtt": {"address": self.mosquitto.address, "inbound": {"topics": ["in/bridge"]}}},
@@ -118,6 +134,7 @@ class OutageTests(harness.ClusterTest):
     def test_every_acknowledged_message_arrives_in_order(self):
         self.wait_for_all(self.node, state="running")
         local = [Publisher(f"out/{n}", self.nodes[n % 3:] + self.nodes[:n % 3]) for n in range(6)]
+        local.append(BulkPublisher("out/bulk/1", self.nodes))
         remote = [Publisher(topic, [self.mosquitto]) for topic in ("in/bridge", "in/source")]
         try:
             self.disturb()
@@ -126,14 +143,15 @@ class OutageTests(harness.ClusterTest):
                 publisher.stopping.set()
                 publisher.join()
         counts = {publisher.topic: publisher.count for publisher in remote} | {"in/kafka": self.produced}
+        counts |= {f"in/{publisher.topic}": publisher.count for publisher in local}
         last = {(topic, str(count - 1)) for topic, count in counts.items()}
         harness.wait_until(lambda: last <= set(self.inbound.messages()), "the sources have caught up")
         self.wait_for_all(self.node, state="running", backlog=0, deadLetters=0)
-        self.check("sources", self.inbound.messages(), counts)
+        self.check("sources and republish", self.inbound.messages(), counts)
         counts = {publisher.topic: publisher.count for publisher in local}
         self.check("HTTP", self.web.messages(), counts)
         self.check("mosquitto", stored_messages(self.mosquitto), counts)
-        self.check("Kafka", self.kafka.messages("out"), counts)
+        self.check("Kafka", self.kafka.messages("out"), {one.topic: one.count for one in local[:-1]})
         self.check("PostgreSQL", self.database.rows("SELECT topic, payload FROM m ORDER BY n"), counts)
         self.assertEqual(self.database.rows("SELECT id FROM m GROUP BY id HAVING count(*) > 1"), [])
 

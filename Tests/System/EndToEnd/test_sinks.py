@@ -103,6 +103,7 @@ class SingleNodeTests(SinkTest):
         self.assertEqual([client.publish("full/a", large + end) for end in "12"], [0, 0x97])
         self.call(429, "POST", "/publish", {"topic": "full/a", "qos": 1, "payload": large})
         self.assertIn("is full", self.ctl("why", "--client", "any", "--topic", "full/a"))
+        wait_until(lambda: "see its queueBytes" in self.node.log)
         held = {PUBACK: self.connect(self.node, "one", version=4), PUBREC: self.connect(self.node, "two", version=4)}
         for qos, old in enumerate(held.values(), 1):
             old.timeout = 0.3

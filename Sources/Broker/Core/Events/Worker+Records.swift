@@ -69,7 +69,7 @@ extension Worker {
             subject: EventSubject(
                 user: String(decoding: user, as: UTF8.self), clientID: name, peer: ""),
             event: event())
-        record.cause = cause
+        record.cause = record.event.cause(inQueue: clientID) ?? cause
         return record
     }
 

@@ -1,0 +1,16 @@
+import Inbox
+import Policy
+
+extension Event {
+    /// The cause if the event concerns the size of a sink's queue, which no tenant setting limits.
+    func cause(inQueue clientID: [UInt8]) -> EventCause? {
+        guard SinkQueueID.matches(clientID) else { return nil }
+        if kind == .queueNearlyFull {
+            return EventCause("the sink's queue has three quarters of its queueBytes")
+        }
+        guard kind == .overflowed else { return nil }
+        return EventCause(
+            "the sink's queue is full; see its queueBytes and whenFull", "limits.queuedBytes",
+            "TotalPersistentSessionSpaceBytes")
+    }
+}
