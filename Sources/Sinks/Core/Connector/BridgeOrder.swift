@@ -55,11 +55,11 @@ package struct BridgeOrder {
         if now >= growsFrom { accepted += 1 }
         guard !refused.isEmpty else { return }
         outcomes[sequence] = .accepted
-        refused[topic]?.removeAll { earlier in
-            guard earlier.sequence < sequence else { return false }
+        for earlier in refused[topic] ?? [] {
+            guard earlier.sequence < sequence else { continue }
             outcomes[earlier.sequence] = .overtaken(reason: earlier.reason)
-            return true
         }
+        refused[topic]?.removeAll { $0.sequence < sequence }
     }
 
     /// For a refusal that a retry may overcome.
