@@ -29,7 +29,7 @@ struct LivenessTracker: ~Copyable {
     private var leadingSince = Instant.zero
     private var heardAt: [NodeID: Instant] = [:]
     private var proposedAt: [NodeID: Instant] = [:]
-    /// The last heartbeat of each node's live epoch, and the last contact with the previous leader.
+    /// The last heartbeat of each node's live epoch, and an estimate for the nodes without one.
     private var aliveAt: [NodeID: Instant] = [:]
     private var followedAt = Instant.zero
     /// For how long this host has run without a heartbeat from each node, as of `checkedAt`.
@@ -48,10 +48,15 @@ struct LivenessTracker: ~Copyable {
 
     /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant, leasedUntil: Instant) {
-        // A host that has had no lease has just started. Its peers may have served clients
-        // meanwhile, until they would have fenced it.
-        let unseen = view == nil ? .zero : RangeLimits.silenceMax + RangeLimits.leaseTime
-        let (end, span) = leasedUntil > .zero ? (leasedUntil, RangeLimits.leaseTime) : (now, unseen)
+        // The estimate must not be late: a dead node's clients may have published elsewhere since.
+        var (end, span) = (leasedUntil, RangeLimits.leaseTime)
+        if leasedUntil == .zero {
+            // This host has just started, and its peers may have served through several elections.
+            (end, span) = (now, view == nil ? .zero : RangeLimits.workerStallMax)
+        } else if leasedUntil > now {
+            // The previous leader has handed over, perhaps just before it would have fenced a node.
+            span += RangeLimits.silenceMax
+        }
         followedAt = Instant(
             nanoseconds: end.nanoseconds - min(UInt64(span.nanoseconds), end.nanoseconds))
         aliveAt = [:]
