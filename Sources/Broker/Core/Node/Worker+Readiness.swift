@@ -43,10 +43,12 @@ extension Worker {
         let view = host.clusterView
         return StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {
-                guard let leader = $0.leader?.node else { return true }
-                return host.isWithoutLeader($0.id, overdueAt: now)
-                    || remoteRanges.isSilent($0, at: now)
-                    || view.lacksQuorum($0) || view.excluded.contains(leader)
+                // The home of a local replica knows for how long it has had no leader.
+                let isUnusable =
+                    ($0.leader?.node).map(view.excluded.contains) ?? !$0.hasReplica(
+                        on: address.node)
+                return isUnusable || host.isWithoutLeader($0.id, overdueAt: now)
+                    || remoteRanges.isSilent($0, at: now) || view.lacksQuorum($0)
             }.map { "\(store) range \($0.id.number)" }
             let hasHole = client.map.tiling(store, .all) == nil
             return unled + (hasHole ? ["part of the \(store) store"] : [])

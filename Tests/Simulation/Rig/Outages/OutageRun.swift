@@ -145,6 +145,8 @@ package final class OutageRun {
 
     private func shutDown(_ node: Int) {
         for device in presence.devices { device.mayPostponeWill = true }
+        // A connection that has just ended must not count as closed by the shutdown.
+        run(for: .milliseconds(100))
         let workers = rig.workers(of: node)
         for index in workers {
             rig.beginTurn(index)
