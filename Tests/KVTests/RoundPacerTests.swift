@@ -5,15 +5,19 @@ import Testing
 @Suite("Rounds in a large cluster")
 struct RoundPacerTests {
     /// Offers a request every `gap` milliseconds for a second, unless all `clients` are waiting.
-    private func run(nodes: Int, clients: Int, gap: Int) -> (rounds: Int, longestWait: Int) {
-        var pacer = RoundPacer()
+    private func run(
+        nodes: Int, clients: Int, gap: Int, roundTime: Int = 0
+    ) -> (rounds: Int, longestWait: Int) {
+        var (pacer, roundEnd) = (RoundPacer(), 0)
         var (waiting, rounds, longestWait) = ([Int](), 0, 0)
         for time in 1_000..<2_000 {
             if time % gap == 0, waiting.count < clients { waiting.append(time) }
             let delays = pacer.delays(
-                requests: waiting.count, nodes: nodes, now: .zero + .milliseconds(time),
+                requests: waiting.count, isLastRoundOpen: time < roundEnd, nodes: nodes,
+                now: .zero + .milliseconds(time),
                 wallTime: WallTime(milliseconds: UInt64(time)))
             guard !delays, let oldest = waiting.first else { continue }
+            roundEnd = time + roundTime
             (waiting, rounds, longestWait) = ([], rounds + 1, max(longestWait, time - oldest))
         }
         return (rounds, longestWait)
@@ -23,6 +27,12 @@ struct RoundPacerTests {
     func shared() {
         let (rounds, longestWait) = run(nodes: 12, clients: 100, gap: 1)
         #expect(rounds <= 105 && longestWait <= 10)
+    }
+
+    @Test("a round waits for a slow one before it, but for at most 50 ms")
+    func slow() {
+        #expect(run(nodes: 12, clients: 100, gap: 1, roundTime: 25).rounds <= 35)
+        #expect(run(nodes: 12, clients: 100, gap: 1, roundTime: 5_000).longestWait <= 50)
     }
 
     @Test("nothing waits in a small cluster or a quiet range")

@@ -10,4 +10,6 @@ struct DeferredQueries {
     /// paces its entries instead. `batches` counts the batches of commands in the next one.
     var pacer = RoundPacer()
     var batches = 0
+    /// The last entry that had been applied when the last round started.
+    var indexAtLastRound = UInt64.max
 }

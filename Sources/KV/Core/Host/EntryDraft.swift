@@ -1,8 +1,8 @@
 import Base
 
-/// The log entry that a leader collects in one turn.
+/// The log entry that a leader collects in one turn, or until its `RoundPacer` starts a round.
 ///
-/// Owned by a `RangeReplica`. It is empty outside a turn, and must be sent as soon as it `isFull`.
+/// Owned by a `RangeReplica`. It must be sent as soon as it `isFull`.
 struct EntryDraft: ~Copyable {
     var bytes = ByteWriter(capacity: 0)
     var open = OpenBatches()

@@ -12,12 +12,15 @@ import Base
 /// ```
 /// Intervals end at the same wall time on all nodes, so the rounds of different ranges also share
 /// wake-ups and syncs. If waiting gathers nothing, as with one client that awaits each response,
-/// ever more rounds start at once. Owned by one replica.
+/// ever more rounds start at once. A round also waits for an unfinished one before it, so rounds
+/// grow when the nodes are short of CPU. Owned by one replica.
 package struct RoundPacer {
     /// In a smaller cluster, a round is cheap and never waits.
     private static var nodesMin: Int { 4 }
     /// The interval is one millisecond for each node, up to this limit.
     private static var millisecondsMax: Int { 10 }
+    /// After waiting this long for the previous round, a round starts with the next interval.
+    private static var overlapDelay: Duration { .milliseconds(40) }
     /// A range is quiet after this long without a round.
     private static var quietTime: Duration { .milliseconds(50) }
     private static var burst: Int { 4 }
@@ -28,6 +31,7 @@ package struct RoundPacer {
 
     /// When the waiting round starts; `distantFuture` if none waits.
     package private(set) var startsAt = Instant.distantFuture
+    private var waitsSince = Instant.zero
     private var lastStart = Instant.zero
     /// The rounds that may still start at once, and their number after the last wait.
     private var roundsLeft = burst
@@ -37,7 +41,8 @@ package struct RoundPacer {
 
     /// Whether a round of this size must wait until `startsAt`. If not, it counts as started.
     package mutating func delays(
-        requests: Int, bytes: Int = 0, nodes: Int, now: Instant, wallTime: WallTime
+        requests: Int, bytes: Int = 0, isLastRoundOpen: Bool, nodes: Int, now: Instant,
+        wallTime: WallTime
     ) -> Bool {
         guard nodes >= Self.nodesMin, (1..<Self.requestsMax).contains(requests),
             bytes < Self.bytesMax
@@ -45,8 +50,15 @@ package struct RoundPacer {
             startsAt = .distantFuture
             return false
         }
-        if startsAt != .distantFuture {
-            if now < startsAt { return true }
+        let isWaiting = startsAt != .distantFuture
+        if isWaiting, now < startsAt { return true }
+        if !isWaiting { waitsSince = now }
+        let interval = UInt64(min(nodes, Self.millisecondsMax))
+        let intervalEnd = now + .milliseconds(Int64(interval - wallTime.milliseconds % interval))
+        if isLastRoundOpen, now < waitsSince + Self.overlapDelay {
+            startsAt = intervalEnd
+            return true
+        } else if isWaiting {
             startsAt = .distantFuture
             roundsGranted = requests > 1 ? 0 : min(2 * roundsGranted + 1, Self.burstMax)
             roundsLeft = roundsGranted
@@ -55,8 +67,7 @@ package struct RoundPacer {
         } else if roundsLeft > 0 {
             roundsLeft -= 1
         } else {
-            let interval = UInt64(min(nodes, Self.millisecondsMax))
-            startsAt = now + .milliseconds(Int64(interval - wallTime.milliseconds % interval))
+            startsAt = intervalEnd
             return true
         }
         lastStart = now
@@ -70,10 +81,14 @@ extension RangeReplica {
     func delaysRound(nodes: Int, now: Instant, wallTime: WallTime) -> Bool {
         let isDist = descriptor.id.store == .dist
         let requests = isDist ? (draft.isEmpty ? 0 : queries.batches) : queries.new.count
+        let isOpen =
+            isDist
+            ? !held.isEmpty || logIndex == queries.indexAtLastRound : !queries.waiting.isEmpty
         let delays = queries.pacer.delays(
-            requests: isLeading ? requests : 0, bytes: isDist ? draft.bytes.count : 0, nodes: nodes,
-            now: now, wallTime: wallTime)
+            requests: isLeading ? requests : 0, bytes: isDist ? draft.bytes.count : 0,
+            isLastRoundOpen: isOpen, nodes: nodes, now: now, wallTime: wallTime)
         if !delays { queries.batches = 0 }
+        if !delays, requests > 0 { queries.indexAtLastRound = logIndex }
         return delays
     }
 }
