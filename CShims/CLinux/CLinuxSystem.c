@@ -320,6 +320,8 @@ static void *trim(void *unused) {
 }
 
 void apus_trim_memory(void) {
+    // The blocks that this thread has freed last are still in its own cache.
+    if (mallctl) mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
     if (__atomic_exchange_n(&is_trimming, 1, __ATOMIC_ACQUIRE)) return;
     uint64_t thread = 0;
     if (apus_start_thread(trim, NULL, &thread) == 0) {

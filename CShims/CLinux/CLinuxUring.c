@@ -72,7 +72,7 @@ void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes) {
 
 // Submits and waits like io_uring_submit_and_wait_timeout, but the kernel accounts the wait as idle
 // time instead of iowait. liburing 2.3 has no way to pass that flag.
-static int wait_as_idle(struct io_uring *ring, int64_t nanoseconds) {
+static int wait_as_idle(struct io_uring *ring, uint32_t count, int64_t nanoseconds) {
     struct io_uring_sq *queue = &ring->sq;
     queue->sqe_head = queue->sqe_tail;
     io_uring_smp_store_release(queue->ktail, queue->sqe_tail);
@@ -81,25 +81,29 @@ static int wait_as_idle(struct io_uring *ring, int64_t nanoseconds) {
     struct io_uring_getevents_arg argument = {
         .ts = nanoseconds < 0 ? 0 : (uint64_t)(uintptr_t)&time};
     long result = syscall(
-        SYS_io_uring_enter, ring->ring_fd, queue->sqe_tail - *queue->khead, 1,
+        SYS_io_uring_enter, ring->ring_fd, queue->sqe_tail - *queue->khead, count,
         IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | APUS_ENTER_NO_IOWAIT, &argument,
         sizeof argument);
     return result < 0 ? -errno : 0;
 }
 
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds) {
+    return apus_uring_wait_for(uring, 1, nanoseconds);
+}
+
+int apus_uring_wait_for(struct apus_uring *uring, uint32_t count, int64_t nanoseconds) {
     int result;
     if (nanoseconds == 0) {
         result = io_uring_submit_and_get_events(&uring->ring);
     } else if (uring->ring.features & APUS_FEAT_NO_IOWAIT) {
-        result = wait_as_idle(&uring->ring, nanoseconds);
+        result = wait_as_idle(&uring->ring, count, nanoseconds);
     } else if (nanoseconds < 0) {
-        result = io_uring_submit_and_wait(&uring->ring, 1);
+        result = io_uring_submit_and_wait(&uring->ring, count);
     } else {
         struct __kernel_timespec time = {
             .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
         struct io_uring_cqe *entry;
-        result = io_uring_submit_and_wait_timeout(&uring->ring, &entry, 1, &time, NULL);
+        result = io_uring_submit_and_wait_timeout(&uring->ring, &entry, count, &time, NULL);
     }
     return result < 0 ? result : 0;
 }

@@ -215,6 +215,8 @@ package final class EventLoop {
             poller.wait(time)
             handle.endSleep()
             fabric.loan.lock.lock()
+        } else if shared.pointee.sharesWakeUp, case .uring(let poller) = poller {
+            poller.wait(sleepTime(limit), events: 2)
         } else {
             poller.wait(sleepTime(limit))
         }

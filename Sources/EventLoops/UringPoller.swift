@@ -170,11 +170,11 @@ struct UringPoller {
     }
 
     /// Submits a file write at once, together with everything that is prepared.
-    func submit(_ write: DirectWrite) {
+    func submit(_ write: DirectWrite, onKernelThread: Bool) {
         makeRoom()
         apus_uring_write(
             &state.pointee.uring, write.descriptor, write.bytes.baseAddress,
-            UInt32(write.bytes.count), Int64(write.offset), Poller.token(.write, 0))
+            UInt32(write.bytes.count), Int64(write.offset), onKernelThread, Poller.token(.write, 0))
         submit()
     }
 
@@ -194,10 +194,10 @@ struct UringPoller {
 
     // MARK: Waiting and reaping
 
-    func wait(_ nanoseconds: Int64) {
+    func wait(_ nanoseconds: Int64, events: UInt32 = 1) {
         // Do not sleep while completions from the last turn are unhandled.
         let hasMore = apus_uring_has_completion(&state.pointee.uring)
-        let result = apus_uring_wait(&state.pointee.uring, hasMore ? 0 : nanoseconds)
+        let result = apus_uring_wait_for(&state.pointee.uring, events, hasMore ? 0 : nanoseconds)
         if result < 0 { System.check(-result, "io_uring_enter") }
         state.pointee.messageCount = 0
         state.pointee.partCount = 0

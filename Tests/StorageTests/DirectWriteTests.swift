@@ -209,6 +209,26 @@ struct DirectWriteTests {
         #expect(isSame)
     }
 
+    @Test(
+        "the thread, and not the loop, repeats a write that the ring cancelled", needsDirectWrites,
+        needsRing)
+    func cancelledRingWrite() throws {
+        let files = try LogOnFiles.direct()
+        let loop = try Self.loop()
+        let ring = try #require(WriteRing(loop))
+        let done = CompletionCount()
+        let writer = Self.idleWriter(files, loop, ring, done)
+        #expect(writer.enqueue(files.next(10)))
+        writer.startWrite(on: ring)
+        loop.shutDown()
+        ring.complete(-ECANCELED)
+        #expect(writer.takeWritten().isEmpty)
+        let last = UInt64(files.values.count)
+        #expect(Patience.waits { done.waitForTokens(0).last == last })
+        writer.stop()
+        #expect(try files.inspect().ranges.first?.entries.map(\.bytes) == files.values)
+    }
+
     /// A writer that has synced once and whose thread is idle, so that the ring gets the next
     /// group.
     private static func idleWriter(

@@ -53,6 +53,9 @@ void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes);
 // waits indefinitely, and zero only collects available completions. Returns 0 or a negated errno.
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds);
 
+// Like `apus_uring_wait`, but waits for `count` completions.
+int apus_uring_wait_for(struct apus_uring *uring, uint32_t count, int64_t nanoseconds);
+
 // Submits the prepared requests, which makes room in the submission queue.
 int apus_uring_submit(struct apus_uring *uring);
 
@@ -126,11 +129,13 @@ static inline void apus_uring_send_vector(
     entry->user_data = token;
 }
 
+// With `on_kernel_thread`, the submitting thread does not enter the file system at all.
 static inline void apus_uring_write(
     struct apus_uring *uring, int descriptor, const void *bytes, uint32_t count, int64_t offset,
-    uint64_t token) {
+    bool on_kernel_thread, uint64_t token) {
     struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
     io_uring_prep_write(entry, descriptor, bytes, count, (uint64_t)offset);
+    if (on_kernel_thread) entry->flags |= IOSQE_ASYNC;
     entry->user_data = token;
 }
 

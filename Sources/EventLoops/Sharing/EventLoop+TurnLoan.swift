@@ -24,6 +24,7 @@ extension EventLoop {
 
     func completeWrite(_ result: Int32) {
         guard let ring = shared.pointee.writing.take() else { return }
+        shared.pointee.sharesWakeUp = false
         ring.complete(result)
         if ring.owner != worker { shared.pointee.hasWrittenForLender = true }
     }
@@ -55,18 +56,14 @@ extension EventLoop {
     }
 
     private func serveLender(mayBorrow: Bool) {
-        if mayBorrow, now >= shared.pointee.nextBorrow, fabric.loan.borrow(by: self) { return }
+        if mayBorrow, fabric.loan.borrow(by: self) { return }
         fabric.handles[options.workers].requestTurn()
     }
 
     func submitWrite() {
         guard let write = shared.pointee.unsubmitted.take(), case .uring(let poller) = poller
         else { return }
-        let start = System.now
-        poller.submit(write)
-        let spent = System.now - start
-        if spent > TurnLoan.submitTimeMax {
-            shared.pointee.nextBorrow = start + spent * TurnLoan.backoffFactor
-        }
+        // A file system may wait for its journal while it accepts a write. A worker must not.
+        poller.submit(write, onKernelThread: shared.pointee.writing?.owner != worker)
     }
 }

@@ -12,14 +12,14 @@ struct SharedWork {
     /// Whether the lender has new mail, or a completed write, and has not been woken for it.
     var hasMailedLender = false
     var hasWrittenForLender = false
-    /// See `TurnLoan.submitTimeMax`.
-    var nextBorrow = Instant.zero
     /// Whether the last turn mailed the lender and wrote to no socket.
     var sentOnlyMail = false
 
     /// Set from `WriteRing.start` until the write completes on this loop's poller.
     var writing: WriteRing?
     var unsubmitted: DirectWrite?
+    /// See `WriteRing.shareWakeUp`.
+    var sharesWakeUp = false
 
     /// The connections that leave for the cluster loop once their I/O has completed.
     var leaving: [ConnectionID] = []

@@ -8,17 +8,13 @@ import Base
 /// ```
 /// A borrowed turn handles mail only, through the cluster loop's own rings, so the order of all
 /// mail stays the same. It never touches the lender's poller or fires its timers. A loop that has
-/// sockets therefore cannot lend.
+/// sockets therefore cannot lend. The handler must not touch a file, except through a `WriteRing`.
 ///
 /// One per `MailFabric`. Invariant: the lender's state belongs to the holder of `lock`. The
 /// lender's thread holds it except while it sleeps. A worker never waits for it.
 final class TurnLoan: @unchecked Sendable {
     /// More mail than this is left to the cluster loop, which then works in parallel.
     static var mailBytesMax: Int { 16 << 10 }
-    /// The kernel may wait for the disk while it accepts a write. After a submission that took
-    /// longer than this, a worker does not borrow for `backoffFactor` times as long.
-    static var submitTimeMax: Duration { .milliseconds(2) }
-    static var backoffFactor: Int { 50 }
 
     private static var offeredCell: Int { 0 }
     private static var deferredCell: Int { 1 }

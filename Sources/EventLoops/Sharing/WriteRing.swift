@@ -4,7 +4,8 @@ import Base
 /// completes.
 ///
 /// The write goes through the io_uring of the thread that runs the loop's turn, which is a worker's
-/// during a `TurnLoan`. No loop exits before its write has completed.
+/// during a `TurnLoan`. A worker leaves it to a kernel thread, so no state of the disk can block
+/// the worker. No loop exits before its write has completed.
 ///
 /// Owned by one loop, and by the thread that stops the node once all loops have exited. At most one
 /// write is in flight.
@@ -32,7 +33,14 @@ package final class WriteRing {
         runner.shared.pointee.isDue = true
     }
 
-    func complete(_ code: Int32) {
+    /// Sets whether the loop's next sleep lasts for two events, such as the end of the write and a
+    /// response that must accompany it. The loop's next deadline bounds the sleep.
+    package func shareWakeUp(_ shares: Bool) {
+        loop.shared.pointee.sharesWakeUp = shares && loop.shared.pointee.writing != nil
+    }
+
+    /// Stores the result of the write.
+    package func complete(_ code: Int32) {
         result.publish(0, Self.completedFlag | UInt64(UInt32(bitPattern: code)))
     }
 

@@ -1,7 +1,10 @@
 """What a single node writes to its disk, and what it gives back."""
 
+import contextlib
 import os
+import pathlib
 import signal
+import unittest
 
 import harness
 
@@ -24,7 +27,7 @@ class DiskUseTests(harness.ClusterTest):
         def writes_nothing() -> bool:
             before = self.metric("apus_log_written_bytes_total")
             with self.node.connect("app") as client:
-                for topic in ("response/1", "$share/workers/jobs"):
+                for topic in ("response/1", "status/#"):
                     self.assertEqual((client.subscribe(topic), client.unsubscribe(topic)), (1, 0))
                 client.subscribe("$SYS/broker/uptime")
                 for _ in range(3):
@@ -33,6 +36,23 @@ class DiskUseTests(harness.ClusterTest):
 
         # The start of the node may still be writing during the first attempt.
         harness.wait_until(writes_nothing)
+
+    @unittest.skipUnless(os.path.exists("/proc/self/io"), "needs the kernel's I/O accounting")
+    def test_no_worker_writes_to_the_disk_itself(self) -> None:
+        def written() -> list[str]:
+            tasks = sorted(pathlib.Path(f"/proc/{self.node.process.pid}/task").iterdir())
+            counts = []
+            for task in tasks:
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    if (task / "comm").read_text().startswith("loop-"):
+                        counts.append((task / "io").read_text().split("write_bytes:")[1].split()[0])
+            return counts
+
+        self.connect(self.node, "backend", version=4, clean=False).subscribe("fleet")
+        device, before = self.connect(self.node), written()
+        for _ in range(50):
+            self.assertEqual(device.publish("fleet", "reading"), 0)
+        self.assertEqual((len(before), written()), (2, before))
 
     def test_persistent_subscription_between_clean_ones_survives_a_crash(self) -> None:
         clean = self.connect(self.node, "clean")

@@ -84,6 +84,12 @@ final class RangeGroup {
         return node.proposeDeferringNotice(entry, skipsSpares: skipsSpares)
     }
 
+    /// Whether the entry at `index` is this leader's next to commit, and no replica has it yet.
+    func awaitsFollowers(at index: UInt64?) -> Bool {
+        guard isWatched, let index, node.committedIndex + 1 == index else { return false }
+        return node.table.members.allSatisfy { $0.match < index }
+    }
+
     func stopSkippingSpares() {
         commitNotices.noteSlowCommit()
         node.sendToSpares()

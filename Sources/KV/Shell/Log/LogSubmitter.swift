@@ -31,6 +31,7 @@ final class LogSubmitter: LogPort {
     /// Returns the written batches to the machine. The thread's come first, because the ring starts
     /// a write only after the thread has reported all of its own.
     func deliver(to machine: ConsensusMachine) {
+        guard pacer.batchesInFlight > 0 else { return }
         written.take(loop.worker) { _, batch in complete(batch, machine) }
         for batch in log.takeWritten() { complete(batch, machine) }
     }
@@ -50,9 +51,13 @@ final class LogSubmitter: LogPort {
         if pacer.batchesInFlight > 0 { log.startWrite(on: ring) }
         // New proposals cannot be written during a pause, so they need not wake the loop. The
         // thread reports by mail, however, and that must not wait.
-        let awaitsThread = pacer.batchesInFlight > 0 && !log.isRingWriting
         loop.deferMail(until: awaitsThread ? nil : pacer.pauseEnd(at: now))
     }
+
+    /// Whether the writer's thread has batches that it has not reported yet.
+    var awaitsThread: Bool { pacer.batchesInFlight > 0 && !log.isRingWriting }
+
+    func shareWakeUp(_ shares: Bool) { ring?.shareWakeUp(shares) }
 
     private func submitWaiting(at now: Instant) {
         var count = 0

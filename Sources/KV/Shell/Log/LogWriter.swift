@@ -46,6 +46,8 @@ package final class LogWriter: @unchecked Sendable {
     private struct RingWrite {
         var ring: WriteRing
         var group: [Waiting]
+        /// The result of a successful write.
+        var length: Int
         var start: Instant
     }
 
@@ -69,6 +71,8 @@ package final class LogWriter: @unchecked Sendable {
     private var lastSync: Instant?
     /// Only the loop that calls `startWrite` uses this, and `stop` after that loop has exited.
     private var ringWrite: RingWrite?
+    /// A ring's write that was short or failed. Repeating it blocks, so the thread does that.
+    private var unfinished: (write: RingWrite, result: Int32)?
     private let now: @Sendable () -> Instant
     private let onComplete: @Sendable (LogBatch) -> Void
     private let onFailure: @Sendable (StoreError) -> Void
@@ -136,7 +140,7 @@ package final class LogWriter: @unchecked Sendable {
         thread.stop()
         if let write = ringWrite {
             guard let result = write.ring.takeResult() else { return }
-            for batch in finishRingWrite(write, result) { onComplete(batch) }
+            (ringWrite, unfinished) = (nil, (write, result))
         }
         // The thread has stopped, so write here whatever it had not started.
         guard !queue.withLock({ $0.hasFailed }), drain() else { return }
@@ -169,7 +173,7 @@ package final class LogWriter: @unchecked Sendable {
             return wakeThread()
         }
         queue.withLock { $0.removeFirst(group.count) }
-        ringWrite = RingWrite(ring: ring, group: group, start: start)
+        ringWrite = RingWrite(ring: ring, group: group, length: staged.bytes.count, start: start)
         ring.start(staged)
     }
 
@@ -179,19 +183,18 @@ package final class LogWriter: @unchecked Sendable {
     /// were passed to `onComplete` before the last `startWrite`.
     package func takeWritten() -> [LogBatch] {
         guard let write = ringWrite, let result = write.ring.takeResult() else { return [] }
-        return finishRingWrite(write, result)
-    }
-
-    private func finishRingWrite(_ write: RingWrite, _ result: Int32) -> [LogBatch] {
         ringWrite = nil
+        guard result == write.length else {
+            unfinished = (write, result)
+            wakeThread()
+            return []
+        }
         do throws(StoreError) {
-            try log.finishStaged(result)
+            try finish(write, result)
         } catch {
             fail(error)
             return []
         }
-        recordWrite(write.group)
-        recordSync(since: write.start)
         if log.hasCompacted {
             wakeThread()
         } else {
@@ -200,12 +203,22 @@ package final class LogWriter: @unchecked Sendable {
         return write.group.map(\.batch)
     }
 
+    private func finish(_ write: RingWrite, _ result: Int32) throws(StoreError) {
+        try log.finishStaged(result)
+        recordWrite(write.group)
+        recordSync(since: write.start)
+    }
+
     // MARK: The writer's thread
 
     /// Writes groups until the queue is empty. Returns false if the log has failed.
     @discardableResult
     private func drain() -> Bool {
         do throws(StoreError) {
+            if let (write, result) = unfinished.take() {
+                try finish(write, result)
+                complete(write.group, isDurable: true)
+            }
             while true {
                 try removeSegments()
                 if syncInterval > .zero, let lastSync {

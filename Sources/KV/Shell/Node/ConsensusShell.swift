@@ -53,7 +53,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         if let gossipPart { beginGossip(gossipPart) }
         sendBuffer.buffers = store.buffers
         if cluster == nil, gossipPart == nil {
-            loop.lendTurns { [buffers = store.buffers] in buffers.isEmpty }
+            // A worker must not copy large entries, or contend with the log's thread for its queue.
+            loop.lendTurns { [store, logPort] in store.buffers.isEmpty && !logPort.awaitsThread }
         }
         scheduleTick()
     }
@@ -149,6 +150,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         machine.endTurn(now: loop.now)
         loop.requestTurn(by: machine.nextDeadline)
         logPort.endTurn(mayPause: pacesSyncs && machine.mayDelayWrites)
+        logPort.shareWakeUp(pacesSyncs && machine.awaitsWriteAndResponse)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)
