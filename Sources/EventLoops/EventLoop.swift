@@ -165,7 +165,7 @@ package final class EventLoop {
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
-        takePendingSignals()
+        if handle.hasPendingSignals { takePendingSignals() }
         drainMail()
         // After a sleep the CPU caches are cold, so even a call that finds no work is costly.
         if !drained.isEmpty { reportDrained() }
@@ -175,11 +175,12 @@ package final class EventLoop {
         handleEvents()
         if !ready.isEmpty { handleReady() }
         if !busy.isEmpty { readBusy() }
-        fireTimers()
+        timers.advance(to: now)
+        if timers.hasDue { fireTimers() }
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
         if shared.pointee.hasWrittenForLender { reportWriteToLender() }
-        handler?.turnEnding()
+        state.pointee.handler?.turnEnding()
         if !state.pointee.pausing.isEmpty { cancelReceives() }
         pushMail()
         if !dirty.isEmpty { flushDirty() }
@@ -304,7 +305,6 @@ package final class EventLoop {
     }
 
     private func fireTimers() {
-        timers.advance(to: now)
         var budget = options.timersPerTurn
         while budget > 0, let due = timers.popDue() {
             budget -= 1

@@ -401,7 +401,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             options.readiness?.pass()
         }
         if isLeaving { leaveIfPossible() }
-        if worker.isDrained, !hasDrained { finishDraining() }
+        if worker.isDraining, worker.isDrained, !hasDrained { finishDraining() }
         links?.endTurn()
     }
 

@@ -39,20 +39,22 @@ class DiskUseTests(harness.ClusterTest):
 
     @unittest.skipUnless(os.path.exists("/proc/self/io"), "needs the kernel's I/O accounting")
     def test_no_worker_writes_to_the_disk_itself(self) -> None:
-        def written() -> list[str]:
+        def written() -> list[int]:
             tasks = sorted(pathlib.Path(f"/proc/{self.node.process.pid}/task").iterdir())
             counts = []
             for task in tasks:
                 with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                     if (task / "comm").read_text().startswith("loop-"):
-                        counts.append((task / "io").read_text().split("write_bytes:")[1].split()[0])
+                        counts.append(int((task / "io").read_text().split("write_bytes:")[1].split()[0]))
             return counts
 
         self.connect(self.node, "backend", version=4, clean=False).subscribe("fleet")
         device, before = self.connect(self.node), written()
         for _ in range(50):
             self.assertEqual(device.publish("fleet", "reading"), 0)
-        self.assertEqual((len(before), written()), (2, before))
+        self.assertEqual(len(before), 2)
+        # A thread is also charged a block when it changes a file's access time.
+        self.assertLess(sum(written()) - sum(before), 10 * 4096)
 
     def test_persistent_subscription_between_clean_ones_survives_a_crash(self) -> None:
         clean = self.connect(self.node, "clean")

@@ -42,6 +42,13 @@ struct DrainController {
     var isActive: Bool { isStopping || isOutOfService }
     var closesAll: Bool { isActive || service == .closing }
 
+    /// Whether a call of `nextSession` could have any effect.
+    @inline(__always)
+    var mayHaveWork: Bool {
+        if case .closing = service { return true }
+        return isStopping || isOutOfService || !endingKeys.isEmpty || nextDeadline != .distantFuture
+    }
+
     /// A stopping node leaves the gossip and learns no new addresses, so `servers` is final.
     mutating func beginShutdown(redirectingTo servers: [String]) {
         isStopping = true

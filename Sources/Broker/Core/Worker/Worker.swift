@@ -203,15 +203,15 @@ package final class Worker<Port: WorkerPort> {
         refreshTenants()
         if overload.refresh(now: now, &timers) { report(overload.lagEndedEvent) }
         let isAuthorizing = refreshPermissions()
-        let isSweeping = sweepSettings()
+        let isSweeping = !sweep.tenants.isEmpty && sweepSettings()
         fireTimers()
         if hasRangeUpdates {
             hasRangeUpdates = false
             regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
         }
-        drainSome()
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
+        if draining.mayHaveWork { drainSome() }
         let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
         let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
         resumeYielded()
@@ -232,7 +232,7 @@ package final class Worker<Port: WorkerPort> {
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if cleanBackpressure.hasDue { sendDueAcknowledgements() }
         routing.confirmPatches(sendBuffer)
-        queryNewTopics()
+        if routing.hasNewTopics { queryNewTopics() }
         if client.streams.nextDeadline <= now { reviewStreams() }
         if !departures.isEmpty { advanceDepartures() }
         client.flush(sendBuffer, now: now)

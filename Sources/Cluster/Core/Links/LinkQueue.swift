@@ -38,8 +38,9 @@ package struct LinkQueue: ~Copyable {
 
     private static var chunkMin: Int { 4096 }
     private static var chunkMax: Int { 256 * 1024 }
-    /// The size of the largest chunk that an empty queue keeps for reuse.
-    private static var keptMax: Int { 16 * 1024 }
+    /// The size of the largest chunk that an empty queue keeps for reuse. It must hold more than
+    /// `LinkOptions.lazyConfirmBytes`, or a slow stream allocates after each acknowledgement.
+    private static var keptMax: Int { 32 * 1024 }
 
     private var chunks = RingQueue<Chunk>()
     /// The next byte to send: the index of its chunk, and its offset in that chunk.

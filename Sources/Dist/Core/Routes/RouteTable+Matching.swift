@@ -248,6 +248,7 @@ extension RouteTable {
 
     /// Returns the offset of the topic's level number `depth`, or an offset past the end if the
     /// topic has fewer levels.
+    @inline(__always)
     private mutating func levelStart(_ depth: Int, _ topic: UnsafeRawBufferPointer) -> Int {
         while levelStarts.count <= depth {
             levelStarts.append(level(topic, from: levelStarts[levelStarts.count - 1]).end + 1)
@@ -255,6 +256,7 @@ extension RouteTable {
         return levelStarts[depth]
     }
 
+    @inline(__always)
     private mutating func levelName(
         _ depth: Int, _ topic: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer {

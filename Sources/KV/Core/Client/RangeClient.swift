@@ -308,6 +308,7 @@ package final class RangeClient {
                 }
             }
         }
+        guard queries.retryAt <= now else { return }
         for request in queries.takeDue(at: now) { retry(request, now, completions) }
     }
 

@@ -84,6 +84,8 @@ package final class MemoryEngine: Engine {
     private var chunks: [Chunk] = []
     /// The position of the last lookup. The keys of one session tend to be accessed consecutively.
     private var recent = Position(chunk: 0, index: 0, isFound: false)
+    /// Whether the last lookup was at or right after the one before it, as in a queue.
+    private var isSequential = false
     private var allocator: PairAllocator
     /// The number of pairs and tombstones.
     package private(set) var count = 0
@@ -213,16 +215,19 @@ package final class MemoryEngine: Engine {
 
     private func position(_ key: UnsafeRawBufferPointer) -> Position {
         let found = chunks.withUnsafeBufferPointer {
-            Self.position(key, in: $0, following: recent)
-                ?? Self.position(key, in: $0, near: recent.chunk)
+            if isSequential, let next = Self.position(key, in: $0, following: recent) {
+                return next
+            }
+            return Self.position(key, in: $0, near: recent.chunk)
         }
+        isSequential = found.chunk == recent.chunk && (found.index &- recent.index) & ~1 == 0
         recent = found
         return found
     }
 
     /// The position of a key that is at `last` or would be inserted right after it. That is where a
     /// queue is consumed and appended to.
-    @inline(__always)
+    @inline(never)
     private static func position(
         _ key: UnsafeRawBufferPointer, in chunks: UnsafeBufferPointer<Chunk>,
         following last: Position

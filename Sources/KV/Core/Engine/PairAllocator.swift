@@ -31,8 +31,12 @@ struct PairAllocator: ~Copyable {
 
     var slabBytes: Int { slabs.count * Self.slabSize }
 
+    @inline(__always)
     mutating func allocate(_ size: Int) -> UnsafeMutableRawPointer {
-        guard size <= smallBytesMax else { return .allocate(byteCount: size, alignment: 8) }
+        size <= smallBytesMax ? allocateSmall(size) : .allocate(byteCount: size, alignment: 8)
+    }
+
+    private mutating func allocateSmall(_ size: Int) -> UnsafeMutableRawPointer {
         let units = Self.units(size)
         if let block = freeLists[units] {
             freeLists[units] = block.load(as: UnsafeMutableRawPointer?.self)

@@ -156,6 +156,7 @@ struct Checkpointer: ~Copyable {
     }
 
     /// Whether none is being written, and a checkpoint was requested or enough has changed.
+    @inline(__always)
     var isCheckpointDue: Bool {
         hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax)
     }

@@ -240,7 +240,7 @@ package final class RangeHost {
         turnNumber += 1
         self.now = now
         self.wallTime = wallTime
-        delayed.send(through: turnNumber, sendBuffer)
+        if !delayed.isEmpty { delayed.send(through: turnNumber, sendBuffer) }
         injectSplit()
         if balancer.schedule.nextDue <= now { runBalancer() }
         if changes.nextDue <= now {
@@ -249,7 +249,7 @@ package final class RangeHost {
         }
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
-        runPeriodicTasks()
+        if leasesDue <= now { runPeriodicTasks() }
         if checkpointer.hasReplacements { replaceIfPossible() }
         if checkpointer.nextReview <= now { checkpointer.review(replicas, now: now) }
         if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }

@@ -36,7 +36,7 @@ final class RangeReplica {
     /// The node that leads, as far as consensus knows.
     var leaderNode: NodeID? { knownLeader.node }
     var knownLeader = KnownLeader()
-    /// The entry that this turn will propose; empty outside a turn.
+    /// The entry that will be proposed next.
     var draft: EntryDraft
     /// The range time: the largest leader timestamp in the log so far.
     var time: WallTime
