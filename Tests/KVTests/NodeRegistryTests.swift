@@ -400,7 +400,8 @@ struct NodeRegistryTests {
         let three = Rig.bootstrapped(3)
         let all = [absent, NodeID(2), NodeID(3)]
         #expect(Set(Self.address(three, 1, away: [absent], voting: all).voters) == Set(all))
-        // The absent node is not a voter, so placement does not wait to make it one.
-        #expect(Self.address(three, 1, away: [absent], voting: [NodeID(2)]).voters.count == 2)
+        // The absent node is not a voter, so placement does not wait to make it one. The other
+        // two keep one voter, because two voters would survive the loss of neither.
+        #expect(Self.address(three, 1, away: [absent], voting: [NodeID(2)]).voters == [NodeID(2)])
     }
 }

@@ -11,6 +11,7 @@ final class PlacementModel {
     private var history = NodeHistory()
     private var random: SeededRandom
     private var index: UInt64 = 0
+    private var port: UInt16 = 0
     private var now = Instant.zero
     let store: StoreKind
     var ranges: [Placement.Members] = []
@@ -29,7 +30,7 @@ final class PlacementModel {
         self.store = store
         random = SeededRandom(seed: seed)
         let ids = (0..<nodes).map { _ in NodeID(random.next() >> 11) }
-        apply(.found(ids.map { ($0, .ip(.v4Loopback, port: 1)) }, votersMax: 3))
+        apply(.found(ids.map { ($0, newAddress()) }, votersMax: 3))
         for (number, id) in ids.enumerated() {
             begin(id)
             if !zones.isEmpty { apply(.setZone(id, zones[number % zones.count])) }
@@ -46,6 +47,12 @@ final class PlacementModel {
         output.removeAll()
         index += 1
         return ApplyPosition(index: index, time: .zero, term: 1, isLeader: true)
+    }
+
+    /// A node at the address of a dead one would replace it.
+    private func newAddress() -> ListenAddress {
+        port += 1
+        return .ip(.v4Loopback, port: port)
     }
 
     func apply(_ command: NodeRegistryCommand) {
@@ -68,7 +75,7 @@ final class PlacementModel {
     @discardableResult
     func join(_ id: NodeID? = nil) -> NodeID {
         let node = id ?? NodeID(random.next() >> 11)
-        apply(.admit(node, .ip(.v4Loopback, port: 1)))
+        apply(.admit(node, newAddress()))
         begin(node)
         return node
     }
