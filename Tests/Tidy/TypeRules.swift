@@ -61,7 +61,7 @@ enum TypeRules {
 
     /// The types that extensions spread over many files, each with its exact number of methods. A
     /// number may only fall.
-    static let methodCeilings = ["Worker": 676, "InboxMachine": 265, "RangeHost": 206]
+    static let methodCeilings = ["Worker": 674, "InboxMachine": 265, "RangeHost": 206]
 
     static let methods = Rule(name: "a large type gains no methods") { repository in
         methodCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in

@@ -22,7 +22,7 @@ package struct QueueState: Sendable {
         return bytes + size > limit
     }
 
-    /// Queries all queues at once. `needsAge` selects, by index, those whose oldest message is read.
+    /// Queries all queues. `needsAge` selects, by index, those whose oldest message is read.
     static func read(_ names: [AdminSessionName], _ channel: NodeChannel, needsAge: (Int) -> Bool)
         -> [QueueState]
     {

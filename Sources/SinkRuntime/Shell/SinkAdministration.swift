@@ -113,7 +113,7 @@ package struct SinkAdministration {
         SinkError(.notFound, "\(role) '\(name)' not found")
     }
 
-    /// Stores what `change` makes of the current record. Repeats that if another change comes first.
+    /// Stores what `change` makes of the current record. Repeats if another change comes first.
     private func update(
         _ name: String, if condition: StoredChange.Condition,
         _ change: (StoredConnector?, StoredConfiguration) throws(SinkError) -> StoredConnector

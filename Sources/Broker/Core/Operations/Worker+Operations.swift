@@ -85,16 +85,14 @@ extension Worker {
         case .attach(let ref):
             withSession(ref) { session in
                 guard isDone, let attached = AttachResult.decode(result.array) else {
-                    attachFailed(completion, InboxResult.status(of: result.array), session)
-                    return
+                    return attachFailed(completion, InboxResult.status(of: result.array), session)
                 }
                 session.pointee.flags.set(.awaitsEarlierWill, to: attached.hasEarlierWill)
                 self.attached(attached, session)
             }
         case .storedSubscription(let task, let positions, let tenant):
-            storedSubscriptionDone(
-                task, positions, tenant,
-                isDone ? SubscriptionResult.decode(result.array) : nil)
+            let changes = isDone ? SubscriptionResult.decode(result.array) : nil
+            storedSubscriptionDone(task, positions, tenant, changes)
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
         case .match(let batch): handleMatchResponse(batch, completion, result)

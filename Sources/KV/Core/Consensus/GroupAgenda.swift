@@ -6,6 +6,16 @@ import Raft
 ///
 /// Owned by a `ConsensusMachine`. Each list holds a group at most once.
 struct GroupAgenda {
+    /// Tells in which of the agenda's lists a group is.
+    struct Marks {
+        /// The group has pending work.
+        fileprivate var isDirty = false
+        /// The agenda waits for a commit of the group.
+        fileprivate(set) var isWatched = false
+
+        init() {}
+    }
+
     /// How long a commit may take before the spare followers are asked too. This bounds the delay
     /// that a slow or dead follower causes.
     static var spareDelay: Duration { .milliseconds(4) }
@@ -27,8 +37,8 @@ struct GroupAgenda {
     var nextDeadline: Instant { watches.reduce(.distantFuture) { min($0, $1.deadline) } }
 
     mutating func markDirty(_ group: RangeGroup) {
-        if group.isDirty { return }
-        group.isDirty = true
+        if group.agenda.isDirty { return }
+        group.agenda.isDirty = true
         dirty.append(group)
     }
 
@@ -40,13 +50,13 @@ struct GroupAgenda {
         }
         let group = dirty[position]
         position += 1
-        group.isDirty = false
+        group.agenda.isDirty = false
         return group
     }
 
     mutating func watch(_ group: RangeGroup, now: Instant) {
-        guard !group.isWatched, group.node.isWithholdingUncommitted else { return }
-        group.isWatched = true
+        guard !group.agenda.isWatched, group.node.isWithholdingUncommitted else { return }
+        group.agenda.isWatched = true
         watches.append(
             Watch(group: group, index: group.node.lastEntry.index, deadline: now + Self.spareDelay))
     }
@@ -61,11 +71,11 @@ struct GroupAgenda {
                 !group.isClosed && group.node.role == .leader
                 && group.node.committedIndex < watch.index
             if isPending, now < watch.deadline { continue }
-            group.isWatched = false
+            group.agenda.isWatched = false
             guard isPending else { continue }
             group.stopSkippingSpares()
             markDirty(group)
         }
-        watches.removeAll { !$0.group.isWatched }
+        watches.removeAll { !$0.group.agenda.isWatched }
     }
 }

@@ -14,8 +14,7 @@ final class RangeGroup {
     let log: MemoryLog
     var node: RaftNode
     var members: GroupMembers
-    /// Whether the group is in the machine's list of groups with pending work.
-    var isDirty = false
+    var agenda = GroupAgenda.Marks()
     /// The term of the last entry sent to the home worker.
     var appliedTerm: UInt64
     /// The leadership state that was last sent to the home worker.
@@ -54,8 +53,6 @@ final class RangeGroup {
     var forcedIndex: UInt64 = 0
     var commitTimer = CommitTimer()
     private var commitNotices = CommitNoticePolicy()
-    /// Whether the `GroupAgenda` waits for a commit of this group.
-    var isWatched = false
     var unwritten = UnwrittenEntries()
 
     init(
@@ -86,7 +83,7 @@ final class RangeGroup {
 
     /// Whether the entry at `index` is this leader's next to commit, and no replica has it yet.
     func awaitsFollowers(at index: UInt64?) -> Bool {
-        guard isWatched, let index, node.committedIndex + 1 == index else { return false }
+        guard agenda.isWatched, let index, node.committedIndex + 1 == index else { return false }
         return node.table.members.allSatisfy { $0.match < index }
     }
 

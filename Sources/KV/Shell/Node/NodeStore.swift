@@ -172,7 +172,7 @@ package final class NodeStore: RangeSource, Sendable {
             start: [store] + applied.descriptor.bounds.start,
             end: applied.descriptor.bounds.end.map { [store] + $0 } ?? [store + 1])
         do throws(StoreError) {
-            // A scan may run into rows that the machine skips, so scans start small after each skip.
+            // A scan may run into rows that the machine skips, so scans start small after a skip.
             var size = 32 << 10
             while true {
                 let rows = try state.scan(bounds, ScanLimits(bytesMax: size, rowsMax: 65_536))

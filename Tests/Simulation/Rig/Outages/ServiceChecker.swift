@@ -8,7 +8,7 @@ import Base
 ///   failures.
 /// - Any other node has no clients, and refuses a CONNECT at once.
 ///
-/// A node that the outage spares is never declared dead, and keeps its clients if a majority exists.
+/// A node that the outage spares is never fenced, and keeps its clients if a majority exists.
 /// Splits and leader moves make no node unready.
 final class ServiceChecker {
     static let settlingTime = Duration.seconds(10)
