@@ -279,7 +279,9 @@ struct ReplicaTests {
         guard let state = host.machine.describe(client.session) else { return "" }
         client.epoch = host.show(client)?.ownerEpoch ?? .none
         client.credit(host)
-        return ([state] + host.takePushes().map { "\($0)" }).joined(separator: "\n")
+        // Unstored QoS 0 messages wait only in the leader's memory, and a split sends them early.
+        let stored = host.takePushes().filter { $0.sequence != 0 }
+        return ([state] + stored.map { "\($0)" }).joined(separator: "\n")
     }
 
     /// The part of a command that belongs to one half of a split, or nil if no part does.

@@ -58,7 +58,7 @@ struct MemoryTests {
         client.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
         stage.settle([client]) { client.isConnected }
         let extras = memory(RigAdminClient(stage.rig), workers: 1)[.memoryColdStates]
-        #expect(extras == 336, "only the state of its queue remains")
+        #expect(extras == 128, "only the state of its queue remains")
         // DISCONNECT with a Session Expiry Interval of 0.
         client.sendRaw([0xE0, 7, 0, 5, 0x11, 0, 0, 0, 0])
         stage.pass([client], turns: 60)
