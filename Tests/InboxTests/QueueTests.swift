@@ -271,11 +271,15 @@ struct QueueTests {
     func qos0() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
+        anna.disconnect(host)
         #expect(host.insert("lost", to: [anna.receiver(qos: 0)]) == [.qos0NotQueued])
         #expect(host.takeDrops().map(\.reason) == [.qos0Offline])
+        try anna.connect(host)
+        #expect(host.insert("early", to: [anna.receiver(qos: 0)]) == [.qos0NotQueued])
+        #expect(host.takeDrops().isEmpty && host.takePushes().isEmpty)
         #expect(host.insert("kept", to: [anna.receiver(qos: 0, queuesQoS0: true)]) == [.stored])
         anna.credit(host)
-        #expect(text(host.takePushes()) == ["kept"])
+        #expect(text(host.takePushes()) == ["early", "kept"])
         let command = InboxCommand.insert(
             InsertCommand(
                 tenant: InboxHarness.tenant,

@@ -180,13 +180,16 @@ struct HistoryTests {
 
     @Test("updates of one retained topic share their commits, and keep their order")
     func pipelined() throws {
-        let stage = try stage(["TotalRetainTopics": "2"])
+        // Two topics, and one reservation for all updates in flight.
+        let stage = try stage(["TotalRetainTopics": "3"])
         let (watcher, publisher) = (stage.client("watcher", to: 1), stage.client("publisher"))
         _ = stage.subscribe(watcher, "status")
         let entries = { stage.rig.rigWorkers.reduce(0) { $0 + $1.worker.host.metrics.entries } }
         let before = entries()
         let payloads = (0..<100).map { "\($0)" }
-        for payload in payloads { publisher.publish("status", payload, retain: payload != "50") }
+        for payload in payloads {
+            publisher.publish("status", payload, retain: payload.last != "5")
+        }
         publisher.publish("second", "x", qos: .atLeastOnce, retain: true)
         stage.settle([watcher, publisher]) {
             watcher.received.count == 100 && publisher.sending.isEmpty

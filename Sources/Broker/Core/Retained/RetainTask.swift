@@ -25,8 +25,8 @@ final class RetainTask {
     var reservedBytes = 0
     /// The exhausted tenant resource, if any. The message may then only replace an existing one.
     var exhausted: ResourceType?
-    /// Whether the command sets a message for which the quotas have room.
-    var hasQuota = false
+    /// The size of the topic's retained message after this one, if the quotas have room for it.
+    var coveredBytes: Int?
 
     init(_ message: inout Message, _ origin: PublishOrigin, topicHash: UInt64) {
         record = message.record()
@@ -44,6 +44,6 @@ final class RetainTask {
     func releaseQuota(_ tenants: inout TenantRegistry) {
         tenants.giveBack(.totalRetainTopics, reservedTopics, tenant)
         tenants.giveBack(.totalRetainMessageSpaceBytes, reservedBytes, tenant)
-        (reservedTopics, reservedBytes, hasQuota) = (0, 0, false)
+        (reservedTopics, reservedBytes, coveredBytes) = (0, 0, nil)
     }
 }

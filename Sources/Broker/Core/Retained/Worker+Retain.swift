@@ -29,7 +29,7 @@ extension Worker {
         if message.retain {
             commitRetained(&message, task, after: previous)
         } else {
-            task.state = .ready
+            (task.state, task.coveredBytes) = (.ready, previous?.coveredBytes)
         }
         return retainOrder.hasRoom(after: task)
     }
@@ -97,7 +97,7 @@ extension Worker {
     private func reserveRetained(_ task: RetainTask, after previous: RetainTask?) {
         let tenant = tenants[task.tenant]
         // The message takes the place of the one before it, which has its own reservation.
-        let replaced = previous?.hasQuota == true ? previous : nil
+        let replaced = previous?.coveredBytes
         if tenant.pointee.settings.totalRetainTopics != 0, replaced == nil {
             if take(.totalRetainTopics, 1, task.tenant) {
                 task.reservedTopics = 1
@@ -105,7 +105,7 @@ extension Worker {
                 task.exhausted = .totalRetainTopics
             }
         }
-        let growth = task.record.count - (replaced?.record.count ?? 0)
+        let growth = task.record.count - (replaced ?? 0)
         if tenant.pointee.settings.totalRetainMessageSpaceBytes != 0, growth > 0 {
             if take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
                 task.reservedBytes = growth
@@ -113,7 +113,7 @@ extension Worker {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
             }
         }
-        task.hasQuota = task.exhausted == nil
+        if task.exhausted == nil { task.coveredBytes = task.record.count }
     }
 
     private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {

@@ -119,6 +119,7 @@ extension ConsensusMachine {
         group.isClosed = true
         groups[group.range] = nil
         logByteCount -= group.log.byteCount
+        resumeMove(of: group)
     }
 
     /// `promised` is the term and vote of this replica in the current epoch, from before a snapshot

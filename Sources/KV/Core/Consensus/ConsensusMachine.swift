@@ -312,7 +312,7 @@ package final class ConsensusMachine {
         }
         // If there is no group, the replica has been removed.
         var result = ProposalResult.dropped
-        if let group = groups[range] {
+        if let group = groups[range], group.takesProposals(from: home) {
             result = group.propose(entry, tick: peers.ticks)
             if marks.isTransient, case .appended(let id) = result { noteTransient(id, of: group) }
             markDirty(group)
@@ -413,6 +413,7 @@ package final class ConsensusMachine {
         for state in ready.readStates { permit(state, group) }
         reportLeadership(of: group)
         if group.node.hasReady { markDirty(group) }
+        if group.move != nil { resumeMove(of: group) }
     }
 
     func batch(for range: RangeID) -> LogBatch { logBatcher.batch(for: range) }

@@ -9,6 +9,21 @@ struct GroupMove {
     /// The term in which the replica was leader when the move began. The new home never leads in
     /// that term.
     let ledTerm: UInt64?
+    /// The request, until the move begins; see `RangeGroup.delaysMove`.
+    var delayed: HomeMoveMessage?
+}
+
+/// An inbox leader pushes QoS 0 deliveries while it applies their entries, and nobody repeats them.
+/// Its old home must therefore apply everything that it has proposed.
+extension RangeGroup {
+    /// A leader that cannot commit steps down, which also ends the delay.
+    fileprivate var delaysMove: Bool {
+        range.store == .inbox && node.role == .leader && node.appliedIndex < node.lastEntry.index
+    }
+
+    func takesProposals(from worker: WorkerAddress) -> Bool {
+        move?.source != worker || range.store != .inbox
+    }
 }
 
 /// The cluster loop's part in moving a replica between workers: see `RangeHost+HomeMoves`.
@@ -16,18 +31,31 @@ extension ConsensusMachine {
     func receive(_ message: HomeMoveMessage, from sender: WorkerAddress) throws(ByteShortage) {
         let target = WorkerAddress(node: address.node, worker: message.target)
         switch message.step {
-        case .request:
-            guard let group = groups[message.range], group.home == sender, mayMove(group),
-                Int(message.target.rawValue) < options.workers
-            else {
-                return message.next(.refused).send(to: sender, sendBuffer)
-            }
-            beginMove(of: group, to: target, message)
+        case .request: requestMove(message, from: sender)
         // The group may have been removed meanwhile. The new home then deletes the replica.
         case .handover: message.send(to: target, sendBuffer)
         case .opened: if let group = groups[message.range] { endMove(of: group) }
         case .refused, .expect, .release, .closed, .closeConfirmed: throw ByteShortage()
         }
+    }
+
+    private func requestMove(_ request: HomeMoveMessage, from source: WorkerAddress) {
+        guard let group = groups[request.range], group.home == source, mayMove(group),
+            Int(request.target.rawValue) < options.workers
+        else { return request.next(.refused).send(to: source, sendBuffer) }
+        if group.delaysMove {
+            group.move = GroupMove(source: source, ledTerm: nil, delayed: request)
+        } else {
+            beginMove(
+                of: group, to: WorkerAddress(node: address.node, worker: request.target), request)
+        }
+    }
+
+    /// Begins or refuses a delayed move once it has nothing to wait for.
+    func resumeMove(of group: RangeGroup) {
+        guard let request = group.move?.delayed, group.isClosed || !group.delaysMove else { return }
+        group.move = nil
+        requestMove(request, from: group.home)
     }
 
     private func mayMove(_ group: RangeGroup) -> Bool {
