@@ -75,7 +75,7 @@ ROWS = [
     saturated("F", "saturated", "F. 128 KiB messages", "large-messages", (*PEERS, FORWARDER),
               Target("cpu", 1, (FLASHMQ,))),
     Row("G", "memory", "G. Idle connection, persistent session", f"preset idle-persistent {SOURCES}", PEERS,
-        (Target("bytes", 1000),), rounds=1, seconds=1),
+        (Target("bytes", 1000),), rounds=1, seconds=5),
     Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (),
         (Target("p99", 20_000), Target("refused", 0)), rounds=1, uses_tls=True),
     burst("burst-qos0", "1 pair, QoS 0, 16 B"),
