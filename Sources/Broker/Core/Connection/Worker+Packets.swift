@@ -73,6 +73,12 @@ extension Worker {
                     meterInput(header.totalSize, session)
                 }
                 if metrics.deliveriesCaused > yieldsAt { yieldInput(session) }
+            case .needMore
+            where session.pointee.phase == .awaitsConnect
+                && bytes[offset] >> 4 != PacketType.connect.rawValue:
+                // The rest may never come, for example if this is a short HTTP request.
+                refuse(InvalidPacket(.packetTypeUnexpected, span, offset: offset), session)
+                return bytes.count
             case .needMore(let size):
                 handleIncompletePacket(size: size, received: bytes.count &- offset, session)
                 return offset
