@@ -11,7 +11,9 @@ import pathlib
 import shutil
 import signal
 import socket
+import socketserver
 import ssl
+import struct
 import subprocess
 import tempfile
 import threading
@@ -234,6 +236,46 @@ class Kafka:
 
     def messages(self, topic):
         return [(record["key"], record["payload"]) for record in self.records(topic)]
+
+
+class KafkaProxy(socketserver.ThreadingTCPServer):
+    """Adds TLS and SASL PLAIN to the mock cluster, and advertises its own port."""
+
+    daemon_threads = True
+    SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE, AUTHENTICATION_FAILED = 17, 18, 36, 58
+
+    def __init__(self, kafka, tls, login):
+        super().__init__(("127.0.0.1", 0), None)
+        self.tls, self.login, self.ports = tls, login, (int(kafka.address.split(":")[1]), self.server_address[1])
+        self.address = f"127.0.0.1:{self.ports[1]}"
+
+    def start(self):
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+    def finish_request(self, plain, _):
+        with (contextlib.suppress(OSError), self.tls.wrap_socket(plain, server_side=True) as client,
+              client.makefile("rb") as requests, socket.create_connection(("127.0.0.1", self.ports[0])) as broker):
+            while request := requests.read(int.from_bytes(requests.read(4), "big")):
+                response = request[4:8] + self.respond(request, broker)
+                client.sendall(struct.pack("!I", len(response)) + response)
+
+    def respond(self, request, broker):
+        """Returns the response without its correlation ID."""
+        kind, version = struct.unpack_from("!HH", request)
+        if kind == self.SASL_HANDSHAKE:
+            return struct.pack("!HIH5s", 0, 1, 5, b"PLAIN")
+        if kind == self.SASL_AUTHENTICATE:
+            return struct.pack("!HhI", 0 if request.endswith(self.login) else self.AUTHENTICATION_FAILED, -1, 0)
+        broker.sendall(struct.pack("!I", len(request)) + request)
+        body = broker.recv(int.from_bytes(broker.recv(4, socket.MSG_WAITALL), "big"), socket.MSG_WAITALL)[4:]
+        if kind == self.API_VERSIONS and version < 3:
+            count = int.from_bytes(body[2:6], "big") + 2
+            return struct.pack("!HI6H", 0, count, self.SASL_HANDSHAKE, 0, 1, self.SASL_AUTHENTICATE, 0, 0) + body[6:]
+        return body.replace(*(b"127.0.0.1" + struct.pack("!I", port) for port in self.ports))
 
 
 def running(test, destination):

@@ -344,6 +344,22 @@ class KafkaTests(ConnectorTest):
         self.create(kafka=self.servers | {"topic": "u", "sasl": sasl, "timeout": "2s"})
         self.expect("SASL", state="blocked")
 
+    def test_a_wrong_password_over_mutual_tls_loses_nothing(self):
+        server, client, files = self.mutual_tls()
+        tls = destinations.requiring_certificate(server, client)
+        proxy = running(self, destinations.KafkaProxy(self.kafka, tls, b"\0apus\0right"))
+        sasl = {"mechanism": "PLAIN", "user": "apus", "passwordFile": "password"}
+        login = {"servers": [proxy.address], "tls": files, "sasl": sasl}
+        self.cluster.write("password", "wrong")
+        self.create(kafka=login | {"topic": "secure"})
+        self.publish("1")
+        self.expect("kafka.sasl", state="blocked", backlog=1)
+        self.cluster.write("password", "right\n")
+        self.expect(backlog=0, delivered=1)
+        reader = self.subscriber(self.node, "secure")
+        self.create("sources", ["secure"], kafka=login)
+        self.assert_receives(reader, "1")
+
     def test_a_source_keeps_its_backlog_for_absent_subscribers(self):
         self.subscriber(self.node, "orders/7", client_id="kept", clean=False).disconnect()
         self.kafka.produce("orders", [("#", "bad"), ("7", "first")])

@@ -9,8 +9,9 @@ import Base
 ///   dead letters:  origin/dead
 /// ```
 /// A sink publishes with its origin as the client ID, and never gets those messages back.
+@usableFromInline
 package enum SinkQueueID {
-    private static let prefix = Array("\0$sink/".utf8)
+    @usableFromInline static let prefix = Array("\0$sink/".utf8)
     private static let partitionBytes = "/PP-NN".utf8.count
 
     package static func origin(name: String, number: UInt64) -> [UInt8] {
@@ -24,6 +25,7 @@ package enum SinkQueueID {
 
     package static func deadLetters(origin: [UInt8]) -> [UInt8] { origin + "/dead".utf8 }
 
+    @inlinable
     package static func matches(_ id: some Collection<UInt8>) -> Bool {
         id.first == 0 && id.starts(with: prefix)
     }

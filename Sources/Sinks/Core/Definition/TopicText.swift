@@ -40,7 +40,8 @@ enum TopicText {
     }
 
     static func problem(publishingTo name: [UInt8]) -> String? {
-        ReservedTopics.contains(name) ? "is reserved for the broker" : problem(name: name)
+        let isReserved = name.first?.scalar == "$" && ReservedTopics.contains(name)
+        return isReserved ? "is reserved for the broker" : problem(name: name)
     }
 
     static func overlap(_ left: [UInt8], _ right: [UInt8]) -> Bool {
