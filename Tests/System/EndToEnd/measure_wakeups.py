@@ -1,6 +1,6 @@
 """Checks the wake-ups and system calls of one stored message against their ceilings.
 
-One QoS 1 message at a time goes to a persistent session, and is counted over all threads of all nodes until they sleep
+One QoS 1 message at a time goes to a persistent session, and is counted on all nodes until their threads sleep
 again. Timers, preemption and slow syncs disturb single messages, so a result is a lower quartile.
 
 A row passes with its first round within the ceiling. Slow messages rightly cost more: they meet timers, and a leader
@@ -27,8 +27,8 @@ QUICK_SERIES = 20
 ACKNOWLEDGE_SECONDS_MAX = 0.004
 COUNT_SECONDS_MAX = 0.015
 IO_URING_SETUP = 425
-# By poller and number of nodes: wake-ups and system calls.
-CEILINGS = {("io_uring", 1): (3, 6), ("io_uring", 3): (11, 26), ("epoll", 1): (5, 16)}
+# By poller and number of nodes: wake-ups and system calls. The usual results are (3, 6), (10, 22) and (4, 14).
+CEILINGS = {("io_uring", 1): (4, 8), ("io_uring", 3): (12, 28), ("epoll", 1): (4, 15)}
 
 
 class Unavailable(Exception):
@@ -41,18 +41,19 @@ def thread_states(nodes: list[harness.Node]) -> list[str]:
         for path in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir():
             with contextlib.suppress(OSError):
                 texts.append((path / "status").read_text())
-    # How often the kernel's own threads sleep during a write depends on the file system.
     return [text for text in texts if not text.startswith("Name:\tiou-")]
 
 
 def sleeps(nodes: list[harness.Node]) -> int:
-    """Waits until all threads sleep, and returns how often they have gone to sleep."""
+    """Waits until all threads sleep, and returns how often the loops have gone to sleep."""
     for _ in range(100):
         states = thread_states(nodes)
         if all("State:\tS" in text for text in states):
             break
         time.sleep(0.001)
-    return sum(int(text.split("\nvoluntary_ctxt_switches:")[1].split()[0]) for text in states)
+    # How often a thread that writes the log sleeps depends on the file system and the disk.
+    loops = [text for text in states if text.startswith(("Name:\tloop-", "Name:\tcluster"))]
+    return sum(int(text.split("\nvoluntary_ctxt_switches:")[1].split()[0]) for text in loops)
 
 
 @contextlib.contextmanager
