@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterator
 import harness
 
 MESSAGES = 100
-SECONDS_MAX = 15
+SECONDS_MAX = 8
 # A message is quick if it ends a series of QUICK_SERIES, each acknowledged and counted within these times.
 QUICK_SERIES = 20
 ACKNOWLEDGE_SECONDS_MAX = 0.004
