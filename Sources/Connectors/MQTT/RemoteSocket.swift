@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Glibc
 import MQTT
 import Sinks
 
@@ -100,6 +101,14 @@ final class RemoteSocket: LoopHandler {
         loop.shutDown()
     }
 
+    /// By default, mosquitto holds small packets back until TCP has acknowledged the earlier ones.
+    /// The kernel's delayed acknowledgement would add 40 ms to every batch.
+    private func acknowledgeSegments() {
+        guard let socket = loop.socketDescriptor(of: id) else { return }
+        var isOn: Int32 = 1
+        _ = setsockopt(socket, Int32(IPPROTO_TCP), TCP_QUICKACK, &isOn, 4)
+    }
+
     // MARK: The loop's events
 
     func connected(_ connection: ConnectionID) { isConnected = true }
@@ -113,6 +122,7 @@ final class RemoteSocket: LoopHandler {
     func received(_ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer) -> Int {
         guard failure == nil else { return bytes.count }
         lastInput = Deadline.now
+        acknowledgeSegments()
         let readOnly = UnsafeRawBufferPointer(bytes)
         do {
             return try input.read(RawSpan(_unsafeBytes: readOnly), time: loop.wallTime)
