@@ -196,6 +196,7 @@ class Round:
         node = self.cluster.besides(*ready)[0]
         node.end(signal.SIGTERM)
         node.start()
+        await_that(node.nodes, f"node {node.name} has loaded its data")
         holds_within(SETTLING_SECONDS, lambda: try_client(node) == "refused")
         self.check_service(ready)
 

@@ -101,6 +101,34 @@ struct ConnectivityTests {
         }
     }
 
+    @Test("a link that keeps stalling counts as broken, but one that had long breaks does not")
+    func probation() {
+        let peer = Self.ids([2])
+        for (length, expected) in [(1, [true, true, false]), (8, [true, true, true])] {
+            var probation = LinkProbation()
+            let isHeard = [0, 10, 20].map { (start: Int) in
+                _ = probation.review(heard: [], relayed: peer, at: .seconds(start))
+                return probation.review(heard: peer, relayed: [], at: .seconds(start + length))
+                    == peer
+            }
+            #expect(isHeard == expected)
+            #expect(probation.review(heard: peer, relayed: [], at: .seconds(35)) == peer)
+        }
+    }
+
+    @Test("the next excluded node waits until the previous one is back, but not for ever")
+    func slowReturn() {
+        var table = ExclusionTable()
+        let excluded = [0, 3, 4, 5, 19, 20].map { (second: Int) in
+            table.review(
+                running: Set(Self.ids(1...5)), serving: Set(Self.ids(1...(second < 4 ? 3 : 5))),
+                at: .seconds(second)
+            ) { _ in false }
+            return table.excluded.count
+        }
+        #expect(excluded == [0, 2, 2, 1, 1, 0])
+    }
+
     @Test("without reports of the others, no link counts as broken")
     func earlierRelease() {
         let own = LinkReport(node: NodeID(1), heard: Self.ids(2...3))

@@ -101,13 +101,17 @@ private struct NodeSummary: Encodable {
         isAnswering = node.isAnswering
         isDrained = node.isDrained
         isReachable = node.isReachable
-        isExcluded = health.view.excluded.contains(node.node)
+        // Without a fully connected majority nobody is fenced, but nobody serves either.
+        isExcluded =
+            health.view.excluded.contains(node.node)
+            || node.isReachable && health.view.outside.contains(node.node)
+                && !health.view.brokenLinks.isEmpty
         isCatchingUp = health.view.lagging.contains(node.node)
         isDiskFull = node.itself.isDiskFull
         starts = Int(clamping: node.epoch.rawValue)
         rangesLed = Int(node.rangesLed)
         rangesVoted = Int(node.rangesVoted)
         rangesFollowed = Int(node.rangesFollowed)
-        clients = Int(node.itself.clients)
+        clients = node.state == .down ? 0 : Int(node.itself.clients)
     }
 }

@@ -35,6 +35,10 @@ struct ClusterCommand: ParsableCommand {
             let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
+            let running = try response.items("nodes").filter { $0["isReachable"]?.flag != false }
+            if running.count > 1, running.allSatisfy({ $0["isExcluded"]?.flag == true }) {
+                summary += "\nNo node serves clients: no majority of the nodes is fully connected."
+            }
             // A node of an earlier release does not list broken links.
             for link in (try? response.items("brokenLinks")) ?? [] {
                 let ends = [link.cell("from"), link.cell("to")].map { id in

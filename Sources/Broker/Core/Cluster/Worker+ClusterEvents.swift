@@ -31,8 +31,11 @@ extension Worker {
         // Losing the quorum is no error when all nodes are stopped together.
         guard !isDraining else { return }
         let registry = host.nodeRegistry
+        // A node behind a broken link still votes, even after it has been declared dead.
+        let view = host.clusterView
+        let voting = Set(view.excluded + view.detoured).subtracting(view.unreachable)
         let unreachable = registry.nodes.filter { node, entry in
-            node != address.node && entry.standing != .gone
+            node != address.node && entry.standing != .gone && !voting.contains(node)
                 && (entry.isOver || !hasLink(node) || options.peerDirectory[node]?.isAlive == false)
         }
         func isPresent(_ node: NodeID) -> Bool {
@@ -42,7 +45,7 @@ extension Worker {
         let reachesMajority =
             client.map.descriptor(.system)?.hasMajority(where: isPresent) ?? true
         let hasDeadMajority = ranges.contains { range in
-            !range.hasMajority { registry[$0]?.isDeclaredDead != true }
+            !range.hasMajority { registry[$0]?.isDeclaredDead != true || voting.contains($0) }
         }
         switch cluster.quorum.review(
             reachesMajority: reachesMajority, hasDeadMajority: hasDeadMajority, now: now)

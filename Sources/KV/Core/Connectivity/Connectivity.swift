@@ -20,6 +20,7 @@ final class Connectivity {
     }
 
     var links = LinkTable()
+    var probation = LinkProbation()
     var catchUp = CatchUpWatch()
     private var exclusions = ExclusionTable()
     private var outage = OutageWatch()
@@ -41,7 +42,10 @@ final class Connectivity {
     func review(_ quorums: Quorums, at time: Duration) -> ClusterView? {
         self.time = time
         let serving = quorums.hasSystem ? links.majority : []
-        exclusions.review(running: links.running, serving: serving, at: time)
+        exclusions.review(running: links.running, serving: serving, at: time) {
+            links.nodeRegistry[$0]?.isOver == false && !links.lagging.contains($0)
+        }
+        probation.release { serving.isEmpty || !links.graph.reachable.contains($0) }
         // If most nodes lack a range, their clients would find nothing better elsewhere.
         let canServe =
             serving.contains(links.own.node) && (quorums.hasAll || links.reachesMostMembers)

@@ -25,7 +25,18 @@ package enum ConnectivityLimits {
     /// How long all links of an excluded node must work before it is readmitted.
     package static let readmitAfter = Duration.seconds(1)
     /// The time between two readmissions. Each restarts a node, whose votes may be needed.
+    /// The longer time applies while the previous node is not back.
     package static let readmitInterval = Duration.seconds(2)
+    package static let readmitIntervalMax = Duration.seconds(15)
+    /// After this many breaks that are shorter than `stallTimeMax`, a link counts as broken until it
+    /// has worked for `probationTime`.
+    package static let stallsMax = 3
+    package static let stallTimeMax = Duration.seconds(6)
+    package static let probationTime = Duration.seconds(15)
+    /// A padded heartbeat exceeds the usual MTU. A working link gets one in this many, which is a
+    /// multiple of every stride.
+    package static let paddingBytes = 2_048
+    package static let paddingStride = 24
     /// For this long after a broken link or a lost quorum, a slow response is attributed to it.
     package static let recoveryTime = Duration.seconds(5)
 

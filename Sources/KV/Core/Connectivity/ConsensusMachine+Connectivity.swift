@@ -11,13 +11,14 @@ extension ConsensusMachine {
         let time = options.tick * peers.ticks
         let sample = sampleVoters()
         connectivity.catchUp.record(sample, at: time)
-        let (report, voters) = (ownReport, groups[.system]?.members.voters ?? [])
+        let (report, voters) = (makeReport(at: time), groups[.system]?.members.voters ?? [])
         if connectivity.links.refresh(own: report, peers: peers.nodes, systemVoters: voters) {
             wakeStrandedLeaders()
         }
         let changed = connectivity.review(quorums, at: time)
         // A broken link explains a stalled owner resync, and the majority must stay able to lead.
         if connectivity.isDisturbed { peerUnreachableSince = nil }
+        padHeartbeats()
         guard let changed else { return }
         for worker in 0..<options.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
@@ -46,9 +47,14 @@ extension ConsensusMachine {
         }
     }
 
-    private var ownReport: LinkReport {
+    private func makeReport(at time: Duration) -> LinkReport {
         let limit = Int(ConnectivityLimits.linkSilenceMax.nanoseconds / options.tick.nanoseconds)
-        var report = LinkReport(node: address.node, heard: peers.heardDirectly(within: limit))
+        let direct = peers.heardDirectly(within: limit)
+        let relayed = connectivity.links.graph.detours.keys.filter {
+            !direct.contains($0) && peers.silence(of: $0) <= 2 * options.heartbeatTicks
+        }
+        let heard = connectivity.probation.review(heard: direct, relayed: relayed, at: time)
+        var report = LinkReport(node: address.node, heard: heard)
         report.epoch = options.epoch
         report.isLagging = connectivity.catchUp.isLagging
         report.isStopping = isShuttingDown

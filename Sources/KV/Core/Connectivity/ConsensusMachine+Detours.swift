@@ -9,7 +9,8 @@ import Base
 /// ```
 ///   origin u64 | destination u64 | hops left u8 | kind u8 | the frame's body to the end
 /// ```
-/// Like every frame between cluster loops, a relayed one may be lost or overtaken.
+/// Like every frame between cluster loops, a relayed one may be lost or overtaken. A frame from
+/// node 0 is padding.
 extension ConsensusMachine {
     /// Moves this turn's frames for each node behind a broken link to the first hop of its detour.
     func applyDetours() {
@@ -50,8 +51,25 @@ extension ConsensusMachine {
         }
     }
 
+    /// Pads this turn's heartbeats, so that a link that drops large packets counts as broken. A
+    /// block arrives whole or not at all. Working links are tested only now and then.
+    func padHeartbeats() {
+        let (graph, turn) = (connectivity.links.graph, peers.ticks / options.heartbeatTicks)
+        let isForAll = turn % ConnectivityLimits.paddingStride == 0
+        let isIntact = graph.detours.isEmpty && graph.reachable.count > peers.nodes.count
+        guard connectivity.links.isEnabled, isForAll || !isIntact else { return }
+        let padding = [UInt8](repeating: 0, count: ConnectivityLimits.paddingBytes)
+        for node in peers.nodes
+        where isForAll || graph.detours[node] != nil || !graph.reachable.contains(node) {
+            sendBuffer.send(.relayed, to: WorkerAddress(node: node, worker: .consensus)) {
+                $0.append(padding)
+            }
+        }
+    }
+
     func receiveRelayed(_ body: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         let origin = NodeID(try reader.readUInt64(body))
+        if origin == NodeID(0) { return }
         let target = NodeID(try reader.readUInt64(body))
         let hops = try reader.readUInt8(body)
         guard let kind = MessageKind(rawValue: try reader.readUInt8(body)), kind.takesDetours else {

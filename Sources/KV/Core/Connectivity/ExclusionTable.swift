@@ -8,12 +8,16 @@ package struct ExclusionTable {
     package private(set) var excluded: Set<NodeID> = []
     /// Since when each node has been outside but not excluded, or inside but still excluded.
     private var changedAt: [NodeID: Duration] = [:]
-    private var nextReadmission = Duration.zero
+    private var lastReadmitted: (node: NodeID, at: Duration)?
 
     package init() {}
 
     /// `running` are the nodes that are known to run. `serving` is empty if there is no majority.
-    package mutating func review(running: Set<NodeID>, serving: Set<NodeID>, at time: Duration) {
+    /// `isBack` tells whether a readmitted node has restarted and caught up.
+    package mutating func review(
+        running: Set<NodeID>, serving: Set<NodeID>, at time: Duration,
+        isBack: (NodeID) -> Bool = { _ in true }
+    ) {
         if excluded.isEmpty, changedAt.isEmpty, running.count == serving.count { return }
         // A silent node is fenced for its silence, and need not wait when it returns.
         excluded.formIntersection(running)
@@ -25,13 +29,21 @@ package struct ExclusionTable {
             if !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter {
                 excluded.insert(node)
             } else if serving.contains(node),
-                time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission)
+                time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission(isBack))
             {
                 excluded.remove(node)
-                nextReadmission = time + ConnectivityLimits.readmitInterval
+                lastReadmitted = (node, time)
             } else {
                 changedAt[node] = since
             }
         }
+    }
+
+    private func nextReadmission(_ isBack: (NodeID) -> Bool) -> Duration {
+        guard let last = lastReadmitted else { return .zero }
+        let isAwaited = !excluded.contains(last.node) && !isBack(last.node)
+        return last.at
+            + (isAwaited
+                ? ConnectivityLimits.readmitIntervalMax : ConnectivityLimits.readmitInterval)
     }
 }
