@@ -168,17 +168,15 @@ package final class NodeStore: RangeSource, Sendable {
     package func load(_ applied: AppliedState, into machine: any RangeMachine) {
         applied.summary.withRawSpan { machine.load(summary: $0) }
         let store = applied.descriptor.id.store.rawValue
-        var bounds = KeyBounds(
+        let bounds = KeyBounds(
             start: [store] + applied.descriptor.bounds.start,
             end: applied.descriptor.bounds.end.map { [store] + $0 } ?? [store + 1])
         do throws(StoreError) {
-            // A scan may run into rows that the machine skips, so scans start small after a skip.
-            var size = 32 << 10
-            while true {
-                let rows = try state.scan(bounds, ScanLimits(bytesMax: size, rowsMax: 65_536))
-                guard let next = machine.load(rows, before: bounds.end) else { return }
-                size = next == rows.next ? min(2 * size, 1 << 20) : 32 << 10
-                bounds.start = next
+            try state.forEachRow(in: bounds) { stored, value in
+                let key = stored.extracting(1..<stored.byteCount)
+                machine.load(key: key, value: value)
+                let next = machine.nextKeyToLoad
+                return KeyOrder.compare(next, key) > 0 ? [store] + next : nil
             }
         } catch {
             repair.fail("\(applied.descriptor.id.name) cannot be read", error)

@@ -172,6 +172,34 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         _ bounds: KeyBounds, _ limits: ScanLimits, snapshot: OpaquePointer?
     ) throws(StoreError) -> StateRows {
         guard !bounds.isEmpty else { return StateRows(bytes: [], count: 0, next: nil) }
+        return try withIterator(over: bounds, snapshot: snapshot) { Self.rows($0, limits) }
+    }
+
+    /// Passes each row to `body`, which may return a later key at which to continue. Unlike a series
+    /// of scans, this reads no block twice and copies no row.
+    package func forEachRow(
+        in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> [UInt8]?
+    ) throws(StoreError) {
+        guard !bounds.isEmpty else { return }
+        try withIterator(over: bounds, snapshot: nil) { iterator in
+            while rocksdb_iter_valid(iterator) != 0 {
+                var count = 0
+                let key = UnsafeRawBufferPointer(
+                    start: rocksdb_iter_key(iterator, &count), count: count)
+                let value = UnsafeRawBufferPointer(
+                    start: rocksdb_iter_value(iterator, &count), count: count)
+                if let next = body(RawSpan(_unsafeBytes: key), RawSpan(_unsafeBytes: value)) {
+                    next.withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
+                } else {
+                    rocksdb_iter_next(iterator)
+                }
+            }
+        }
+    }
+
+    private func withIterator<Result>(
+        over bounds: KeyBounds, snapshot: OpaquePointer?, _ body: (OpaquePointer) -> Result
+    ) throws(StoreError) -> Result {
         let reading: OpaquePointer = rocksdb_readoptions_create()
         defer { rocksdb_readoptions_destroy(reading) }
         // A scan must not evict the blocks that point lookups use from the cache.
@@ -187,9 +215,9 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
             let iterator: OpaquePointer = rocksdb_create_iterator(database, reading)
             defer { rocksdb_iter_destroy(iterator) }
             bounds.start.withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
-            let rows = Self.rows(iterator, limits)
+            let result = body(iterator)
             _ = try RocksProblem.check(path) { rocksdb_iter_get_error(iterator, $0) }
-            return rows
+            return result
         }
     }
 
