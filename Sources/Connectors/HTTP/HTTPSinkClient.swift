@@ -60,13 +60,14 @@ struct HTTPSinkClient {
         return try outcome.take(by: deadline.renewed).mapError(failure).get()
     }
 
-    /// The server's explanation. It is omitted if it repeats a secret header.
+    /// The server's explanation. It is omitted if it repeats a secret.
     func excerpt(of response: HTTPExchange.Response) -> String {
         let secrets = secretHeaders.compactMap { $0.value.split(separator: " ").last }
-        let repeatsSecret = secrets.contains {
+        let repeatsSecret = (secrets + destination.querySecrets).contains {
             response.body.firstRange(of: $0.utf8.prefix(8)) != nil
         }
-        guard !response.body.isEmpty, !repeatsSecret else { return "" }
+        guard !repeatsSecret else { return "; the body is not shown, because it has a secret" }
+        guard !response.body.isEmpty else { return "" }
         return ": " + String(decoding: response.body.prefix(Self.excerptLength), as: UTF8.self)
     }
 

@@ -24,6 +24,8 @@ struct RemoteInput {
     private var acknowledgements: [(packetID: UInt16, code: ReasonCode)] = []
     private var messages: [(packetID: UInt16, message: SinkMessage)] = []
     private var messageBytes = 0
+    /// One packet does not count against `bytesMax`, or it could never be received.
+    private var largestBytes = 0
     private var dropped = 0
     /// The packet IDs of the messages that were taken, and not yet acknowledged.
     private var taken: [UInt16] = []
@@ -39,7 +41,7 @@ struct RemoteInput {
     }
 
     mutating func takeMessages() -> (messages: [SinkMessage], dropped: Int) {
-        defer { (messages, messageBytes, dropped) = ([], 0, 0) }
+        defer { (messages, messageBytes, largestBytes, dropped) = ([], 0, 0, 0) }
         for entry in messages where entry.packetID != 0 { taken.append(entry.packetID) }
         return (messages.map(\.message), dropped)
     }
@@ -79,7 +81,7 @@ struct RemoteInput {
         if let disconnect {
             throw ConnectorFailure(.temporary, "disconnected the bridge: \(disconnect.explanation)")
         }
-        guard messageBytes <= Self.bytesMax || messages.count == 1 || !dropsWhenFull,
+        guard messageBytes - largestBytes <= Self.bytesMax || !dropsWhenFull,
             acknowledgements.count <= Self.acknowledgementsMax
         else { throw ConnectorFailure(.temporary, "sent more than the bridge can hold") }
     }
@@ -104,6 +106,7 @@ struct RemoteInput {
             if packet.qos == .atMostOnce, isFull, dropsWhenFull { return dropped += 1 }
             messages.append((packet.packetID, Self.message(packet, bytes, time: time)))
             messageBytes += header.totalSize + Self.overheadBytes
+            largestBytes = max(largestBytes, header.totalSize)
         case .acknowledgement, .unsuback, .auth, .connect, .subscribe, .unsubscribe, .pingreq: break
         }
     }

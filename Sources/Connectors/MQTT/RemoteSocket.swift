@@ -13,6 +13,7 @@ final class RemoteSocket: LoopHandler {
     private var id = ConnectionID.none
     private var isShutDown = false
     private let peer: RemoteAddress
+    private let usesTLS: Bool
     private(set) var isConnected = false
     /// Why the connection has ended.
     private(set) var failure: ConnectorFailure?
@@ -36,7 +37,7 @@ final class RemoteSocket: LoopHandler {
         } catch {
             throw ConnectorFailure(.temporary, error.description)
         }
-        self.peer = peer
+        (self.peer, usesTLS) = (peer, options.tls != nil)
         input = RemoteInput(version: version)
         loop.attach(self)
         switch loop.connect(to: .ip(PeerAddress(address, port: peer.port)), options) {
@@ -114,7 +115,7 @@ final class RemoteSocket: LoopHandler {
     func connected(_ connection: ConnectionID) { isConnected = true }
 
     func connectFailed(_ connection: ConnectionID, _ cause: ConnectFailure) {
-        let reason = "cannot connect to \(peer): \(cause)"
+        let reason = "cannot connect to \(peer)\(usesTLS ? " with TLS" : ""): \(cause)"
         guard case .handshake = cause else { return failure = ConnectorFailure(.temporary, reason) }
         failure = ConnectorFailure(.configuration, reason + "; check mqtt.tls")
     }

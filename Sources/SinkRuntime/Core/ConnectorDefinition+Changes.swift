@@ -25,7 +25,7 @@ extension ConnectorDefinition {
                 "all sinks together would have more than \(SinkLimits.partitionsMax) partitions; "
                     + "use fewer, or delete a sink")
         }
-        for other in all where other.role != new.role && !other.isDeleted {
+        for other in all where other.key != new.key && !other.isDeleted {
             guard let conflict = try? conflict(with: ConnectorDefinition(other)) else { continue }
             throw SinkError(.definitionInvalid, conflict.description)
         }

@@ -70,6 +70,9 @@ package enum ConnectorDefinition: Sendable {
 
     /// Why this and another definition cannot both exist, or nil if they can.
     func conflict(with other: ConnectorDefinition) -> DefinitionError? {
+        if let one = sink, let two = other.sink {
+            return one.loop(through: two) ?? two.loop(through: one)
+        }
         guard let sink = sink ?? other.sink, let source = source ?? other.source else { return nil }
         return sink.conflict(with: source)
     }

@@ -11,6 +11,8 @@ package enum SinkLimits {
     /// The default size of a sink that drops its oldest messages, and that of the dead letters.
     static let droppingQueueBytes = 1 << 30
     static let deadLetterBytes = 64 << 20
+    /// How much a dead letter keeps of a message from another system.
+    static let inboundLetterBytes = 64 << 10
     /// The messages and bytes of one insert, and those that a source has in flight.
     static let writeMessages = 512
     static let writeBytes = 1 << 20

@@ -61,6 +61,18 @@ extension SinkMessage {
         return letter
     }
 
+    /// Marks a dead letter as received. It is never replayed, and another system chooses its size,
+    /// so a large one is shortened.
+    func asInboundLetter(of record: StoredConnector) -> SinkMessage {
+        var letter = self
+        letter.clientID = record.inboundPublisher
+        guard byteCount > SinkLimits.inboundLetterBytes else { return letter }
+        let reason = letter.removeReason() + " (shortened from \(payload.count) bytes)"
+        letter.payload = Array(payload.prefix(SinkLimits.inboundLetterBytes))
+        letter.properties = []
+        return letter.asDeadLetter(reason: reason)
+    }
+
     /// Turns a dead letter back into its message, and returns the reason.
     @discardableResult
     mutating func removeReason() -> String {

@@ -92,8 +92,8 @@ final class SourceIntake {
         switch machine.next(now: EventLoop.clock, wallTime: run.environment.node.wallTime()) {
         case .wait(let deadline): return machine.isEmpty ? .zero : deadline
         case .send(let batch): publish = LocalPublish(batch, by: run.record, run.channel)
-        case .deadLetter(var letters):
-            for index in letters.indices { letters[index].clientID = run.record.inboundPublisher }
+        case .deadLetter(let whole):
+            let letters = whole.map { $0.asInboundLetter(of: run.record) }
             let (isStored, failure) = run.store(letters)
             machine.stored(isStored, failure: failure, now: EventLoop.clock)
         }

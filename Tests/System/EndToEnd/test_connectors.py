@@ -228,6 +228,22 @@ class BridgeTests(ConnectorTest):
         self.connect(remote).publish("weather/a", "rain")
         self.assert_receives(local, "rain")
 
+    def test_a_message_too_large_to_store_does_not_block_a_source(self):
+        remote, local = running(self, Mosquitto("persistence false")), self.subscriber(self.node)
+        self.create("sources", mqtt={"address": remote.address})
+        self.expect(state="running")
+        for payload in (bytes(65 << 20), "next"):
+            self.connect(remote, timeout=harness.PATIENCE_SECONDS).publish("t/1", payload)
+        self.assert_receives(local, "next")
+        self.expect(deadLetters=1)
+
+    def test_bridges_that_would_loop_are_refused(self):
+        bridge = {"address": self.silent_address(), "version": "3.1.1"}
+        text = f"connection c\naddress {bridge['address']}\ntopic t/# both 1\ntopic # out 1 t/a/ t/a/site/\n"
+        self.assertIn("would loop", self.node.ctl("sinks", "import", "-", "--dry-run", stdin=text).stderr)
+        self.create(mqtt=bridge | {"inbound": {"topics": ["t/#"]}})
+        self.assertIn("would loop", self.node.api("PUT", "/sinks/second", {"topics": ["t/a"], "mqtt": bridge}).text)
+
     def test_the_remote_limits_cause_no_disconnect(self):
         for qos in (0, 1):
             remote = running(self, Mosquitto(

@@ -74,6 +74,15 @@ package struct HTTPDestination: Sendable {
         !url.isConstant || headers.contains { !$0.value.isConstant }
     }
 
+    /// The values in the URL's query whose names suggest a secret.
+    package var querySecrets: [Substring] {
+        let parameters = String(lossy: url.sample("")).split { $0 == "?" || $0 == "&" }.dropFirst()
+        return parameters.map { $0.split(separator: "=", maxSplits: 1) }.filter { pair in
+            let words = ["key", "token", "secret", "pass", "sig", "code", "auth"]
+            return pair.count == 2 && words.contains { pair[0].lowercased().contains($0) }
+        }.map { $0[1] }
+    }
+
     private static func url(_ text: String) throws(DefinitionError) -> (String, Template) {
         var template = try Template(text)
         let start = String(lossy: template.start).lowercased()

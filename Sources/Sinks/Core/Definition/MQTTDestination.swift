@@ -2,6 +2,8 @@ import MQTT
 
 /// The `mqtt` of a sink: a bridge to another broker.
 package struct MQTTDestination: Sendable {
+    static let overlapRemedy = "use version 5 or bridgeFlag, or separate the topics with prefixes"
+
     package let remote: RemoteBroker
     let outbound: BridgedTopics
     /// Set for a two-way bridge.
@@ -37,7 +39,7 @@ package struct MQTTDestination: Sendable {
         if !remote.mayUseVersion5, !remote.triesBridgeFlag, needsNoLocal {
             throw reader.error(
                 "inbound.topics", "overlap the topics that are sent, so messages would come back",
-                "use version 5 or bridgeFlag, or separate the topics with prefixes")
+                Self.overlapRemedy)
         }
     }
 

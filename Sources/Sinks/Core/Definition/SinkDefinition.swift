@@ -80,6 +80,19 @@ package struct SinkDefinition: Sendable {
         if case .mqtt(let bridge) = destination { bridge.inbound != nil } else { false }
     }
 
+    /// An error if another bridge would return this one's messages to it, without `apus-via`.
+    package func loop(through other: SinkDefinition) -> DefinitionError? {
+        guard case .mqtt(let own) = destination, case .mqtt(let back) = other.destination,
+            tenant == other.tenant, own.remote.address == back.remote.address,
+            !own.remote.mayUseVersion5 || !back.remote.mayUseVersion5, let inbound = back.inbound,
+            own.outbound.feeds(inbound), inbound.feeds(own.outbound)
+        else { return nil }
+        return DefinitionError(
+            field: "topics",
+            problem: "of the sinks \(name) and \(other.name) overlap, and would loop in MQTT 3.1.1",
+            remedy: "use version 5, or separate the topics with prefixes")
+    }
+
     /// Why this sink and a source cannot both exist, or nil if they can.
     package func conflict(with source: SourceDefinition) -> DefinitionError? {
         guard case .mqtt(let bridge) = destination, case .mqtt(let remote, _) = source.origin,

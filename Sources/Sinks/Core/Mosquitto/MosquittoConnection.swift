@@ -76,7 +76,9 @@ struct MosquittoConnection {
         ]
         let clientID = take("remote_clientid")
         let pairs = pairs()
+        if options["bridge_insecure"]?.value == "false" { options["bridge_insecure"] = nil }
         if pairs.count > 1 {
+            try checkOverlaps(pairs)
             notes.append(
                 header.error(
                     "has several prefixes in one direction, and becomes \(pairs.count) connections",
@@ -112,6 +114,31 @@ struct MosquittoConnection {
         return pairs + inbound.map { (nil, $0) }
     }
 
+    /// One connection neither repeats a message nor gets it back, but several do.
+    private mutating func checkOverlaps(_ pairs: [(out: Group?, in: Group?)])
+        throws(PolicyFileError)
+    {
+        let remedy = "change the patterns or prefixes so that the lines do not overlap"
+        for (index, pair) in pairs.enumerated() {
+            let others = pairs[..<index] + pairs[(index + 1)...]
+            let (sent, received) = (others.flatMap { $0.out ?? [] }, others.flatMap { $0.in ?? [] })
+            for topic in pair.in ?? [] {
+                let returns = sent.contains(where: topic.overlapsRemotely)
+                let leaves = sent.contains(where: topic.overlapsLocally)
+                guard !returns || !leaves else {
+                    throw topic.line.error("would loop with a line that has other prefixes", remedy)
+                }
+                guard returns || leaves || received.contains(where: topic.overlapsRemotely) else {
+                    continue
+                }
+                notes.append(topic.line.error("makes some messages cross twice", remedy))
+            }
+            for topic in pair.out ?? [] where sent.contains(where: topic.overlapsLocally) {
+                notes.append(topic.line.error("sends messages that another line sends too", remedy))
+            }
+        }
+    }
+
     private static func groups(_ topics: [MosquittoTopic]) -> [Group] {
         topics.reduce(into: []) { groups, topic in
             if let index = groups.firstIndex(where: { $0[0].hasPrefixes(of: topic) }) {
@@ -145,7 +172,10 @@ struct MosquittoConnection {
                 ? (true, name, try SourceDefinition(name: name, json: json).json)
                 : (false, name, try SinkDefinition(name: name, json: json).json)
         } catch {
-            throw header.error("cannot be imported: \(error.field) \(error.problem)", error.remedy)
+            let remedy =
+                error.remedy == MQTTDestination.overlapRemedy
+                ? "set try_private true or bridge_protocol_version mqttv50" : error.remedy
+            throw header.error("cannot be imported: \(error.field) \(error.problem)", remedy)
         }
     }
 

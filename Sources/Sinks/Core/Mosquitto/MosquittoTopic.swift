@@ -2,6 +2,7 @@ import Policy
 
 /// A line `topic PATTERN [DIRECTION [QOS [LOCAL-PREFIX [REMOTE-PREFIX]]]]` of a mosquitto bridge.
 struct MosquittoTopic {
+    let line: TextLine
     let goesOut: Bool
     let comesIn: Bool
     let qos: String
@@ -31,6 +32,7 @@ struct MosquittoTopic {
         guard ["out", "in", "both"].contains(direction), ["0", "1", "2"].contains(words[2]) else {
             throw line.error("has an invalid direction or QoS", remedy)
         }
+        self.line = line
         (goesOut, comesIn) = (direction != "in", direction != "out")
         (qos, localPrefix, remotePrefix) = (words[2], words[3], words[4])
         do throws(DefinitionError) {
@@ -44,6 +46,14 @@ struct MosquittoTopic {
     var prefixes: [JSONText.Member] {
         [("localPrefix", localPrefix), ("remotePrefix", remotePrefix)].filter { !$1.isEmpty }
             .map { ($0, $1.quotedForJSON) }
+    }
+
+    func overlapsLocally(_ other: MosquittoTopic) -> Bool {
+        TopicText.overlap(Array(localFilter.utf8), Array(other.localFilter.utf8))
+    }
+
+    func overlapsRemotely(_ other: MosquittoTopic) -> Bool {
+        TopicText.overlap(Array(remoteFilter.utf8), Array(other.remoteFilter.utf8))
     }
 
     func hasPrefixes(of other: MosquittoTopic) -> Bool {
