@@ -1,30 +1,46 @@
 import Base
+import KV
 import MQTT
 
 /// Who published a retained message, and when. It is derived from the record and kept in memory, so
-/// that a late will can be judged without a read.
+/// that wills can be ordered without a read.
 ///
 /// ```
-///   publication time in milliseconds, 0 for a will (42 bits) | publisher hash (22 bits)
+///   0 (1 bit) | publication time in milliseconds (42 bits) | publisher hash (21 bits)
+///   1 (1 bit) | inbox bucket of a will's client (42 bits)  | publisher hash (21 bits)
 /// ```
 struct MessageStamp: Equatable, BitwiseCopyable {
-    private static var publisherBits: UInt64 { 22 }
+    private static var publisherBits: UInt64 { 21 }
+    private static var publisherMask: UInt64 { 1 << publisherBits - 1 }
+    private static var willBit: UInt64 { 1 << 63 }
     private var rawValue: UInt64 = 0
-
-    init(publisherHash: UInt64, at time: WallTime) {
-        rawValue =
-            time.milliseconds << Self.publisherBits | publisherHash & (1 << Self.publisherBits - 1)
-    }
 
     init(record: RawSpan) {
         guard let origin = MessageRecord.origin(of: record) else { return }
-        self = Self(
-            publisherHash: origin.publisherHash, at: origin.isWill ? .zero : origin.publishedAt)
+        rawValue = origin.publisherHash & Self.publisherMask
+        if origin.isWill, let view = try? MessageRecordView.decode(record) {
+            let bucket = KeySchema.bucket(
+                tenant: record.extracting(view.tenant.range),
+                id: record.extracting(view.clientID.range))
+            rawValue |= Self.willBit | UInt64(bucket) << Self.publisherBits
+        } else {
+            rawValue |= (origin.publishedAt.milliseconds << Self.publisherBits) & ~Self.willBit
+        }
     }
 
-    func isAfter(_ time: WallTime) -> Bool { rawValue >> Self.publisherBits > time.milliseconds }
+    private var isWill: Bool { rawValue & Self.willBit != 0 }
+
+    func isAfter(_ time: WallTime) -> Bool {
+        !isWill && rawValue >> Self.publisherBits > time.milliseconds
+    }
 
     func isFrom(_ publisherHash: UInt64) -> Bool {
-        (rawValue ^ publisherHash) & (1 << Self.publisherBits - 1) == 0
+        (rawValue ^ publisherHash) & Self.publisherMask == 0
+    }
+
+    /// The inbox bucket of this will, if `next` is another client's publish.
+    func willBucket(before next: MessageStamp) -> UInt16? {
+        guard isWill, !next.isWill, !isFrom(next.rawValue) else { return nil }
+        return UInt16(truncatingIfNeeded: rawValue >> Self.publisherBits)
     }
 }

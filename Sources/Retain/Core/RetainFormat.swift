@@ -3,6 +3,8 @@ import KV
 
 /// The limits of the retain store's tables, commands and queries.
 package enum RetainLimits {
+    /// For this long after a will was retained, its delivery is assumed to be possibly unfinished.
+    package static let willDeliverySeconds: UInt64 = 300
     /// The maximum number of items in one command. Their results must fit in a range's result.
     package static let itemsPerCommand = 4_096
     /// The maximum memory for one range's topics, in bytes. This is half of what handles can
@@ -74,10 +76,23 @@ package enum RetainCode: UInt8, Sendable, CaseIterable {
 package struct RetainResult: Equatable, Sendable {
     package var code: RetainCode
     package var version: UInt64
+    /// Set if the message has replaced another client's will, which may still be on its way to the
+    /// subscribers: the inbox bucket of that client.
+    package var willBucket: UInt16?
 
-    package init(code: RetainCode, version: UInt64) {
+    /// A flag in the code, from `ClusterVersion.isolation` on: `willBucket` follows the version.
+    fileprivate static let hasWillBucket: UInt8 = 0x80
+
+    package init(code: RetainCode, version: UInt64, willBucket: UInt16? = nil) {
         self.code = code
         self.version = version
+        self.willBucket = willBucket
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(code.rawValue | (willBucket == nil ? 0 : Self.hasWillBucket))
+        writer.append(bigEndian: version)
+        if let willBucket { writer.append(bigEndian: willBucket) }
     }
 }
 
@@ -105,7 +120,8 @@ enum RetainAction: UInt8 {
 ///   clear if old: 4 u8, tenant s16, topic s16, minimum age in seconds u32
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
 ///             0xC1 and 0xC2 have a `WillCondition` after the source
-///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64
+///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64,
+///             and a bucket u16 if the code has the flag 0x80
 /// ```
 /// All topics of a command must be in the same range, as determined by `RetainKeys.routingKey`.
 package struct RetainCommandEncoder: ~Copyable {
@@ -189,14 +205,18 @@ package enum RetainResultDecoder {
                 return nil
             }
             let count = Int(try reader.readUInt32(result))
-            guard reader.remaining == count * 9 else { return nil }
             var results: [RetainResult] = []
             for _ in 0..<count {
-                let code = RetainCode(rawValue: try reader.readUInt8(result)) ?? .malformed
-                results.append(
-                    RetainResult(code: code, version: try reader.readUInt64(result)))
+                let first = try reader.readUInt8(result)
+                var one = RetainResult(
+                    code: RetainCode(rawValue: first & ~RetainResult.hasWillBucket) ?? .malformed,
+                    version: try reader.readUInt64(result))
+                if first & RetainResult.hasWillBucket != 0 {
+                    one.willBucket = try reader.readUInt16(result)
+                }
+                results.append(one)
             }
-            return results
+            return reader.isAtEnd ? results : nil
         } catch {
             return nil
         }

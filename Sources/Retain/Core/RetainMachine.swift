@@ -65,8 +65,7 @@ package final class RetainMachine: RangeMachine {
         output.result.append(bigEndian: UInt32(count))
         for _ in 0..<count {
             let result = applyItem(command, &reader, position, output)
-            output.result.append(result.code.rawValue)
-            output.result.append(bigEndian: result.version)
+            result.encode(into: &output.result)
             if !result.code.isDone { metrics.refusals += 1 }
         }
     }
@@ -153,6 +152,16 @@ package final class RetainMachine: RangeMachine {
         return RetainResult(code: .overtaken, version: version ?? lastVersion)
     }
 
+    /// See `RetainResult.willBucket`.
+    private func recentWill(
+        _ entry: UInt32, before next: MessageStamp, _ position: ApplyPosition
+    ) -> UInt16? {
+        guard let bucket = index.stamp(entry).willBucket(before: next) else { return nil }
+        let end = Self.moment(of: index.version(entry))
+            .advanced(bySeconds: RetainLimits.willDeliverySeconds)
+        return position.version >= .isolation && position.time < end ? bucket : nil
+    }
+
     private func set(
         _ tenant: [UInt8], _ command: RawSpan, _ reader: inout ByteReader,
         _ origin: Origin, _ output: MachineOutput
@@ -180,6 +189,7 @@ package final class RetainMachine: RangeMachine {
             count(
                 tenant, topic, topics: known == nil ? 1 : 0,
                 bytes: Int(record.count) - (known.map { Int(index.recordBytes($0)) } ?? 0))
+            let willBucket = known.flatMap { recentWill($0, before: stamp, origin.position) }
             let entry = index.set(
                 tenant, topic, version: version, expiry: expiry, recordBytes: record.count,
                 stamp: stamp)
@@ -192,7 +202,8 @@ package final class RetainMachine: RangeMachine {
             let key = tenant.withUnsafeBytes { RetainKeys.key(tenant: $0, topic: topic) }
             output.writes.put(
                 key: key.span.bytes, value: RawSpan(_unsafeBytes: value.bytes))
-            return RetainResult(code: known == nil ? .stored : .replaced, version: version)
+            return RetainResult(
+                code: known == nil ? .stored : .replaced, version: version, willBucket: willBucket)
         }
     }
 

@@ -127,6 +127,48 @@ struct HistoryTests {
         #expect(device.acknowledged["late"] != .success)
     }
 
+    @Test("a CONNECT that its client has given up does not take over the next connection")
+    func abandonedConnect() throws {
+        let stage = try stage(nodes: 3)
+        let leader = try #require(
+            stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: [0, 0]) })
+        _ = stage.client("first", to: leader)
+        let (old, stalled) = (RigClient(stage.rig, "device"), (leader + 1) % 3)
+        stage.rig.severed = [Rig.Direction(from: stalled, to: leader)]
+        stage.connect(old, to: stalled)
+        stage.settle([]) { !stage.frames(.query, to: leader).isEmpty }
+        old.cut()
+        let next = stage.client("device", to: leader)
+        stage.rig.severed = []
+        stage.pass([next], for: .seconds(1))
+        #expect(next.isConnected)
+        _ = stage.client("device", to: stalled)
+        stage.settle([next]) { next.disconnect?.reasonCode == .sessionTakenOver }
+    }
+
+    @Test("subscribers get a will before the message of another client that has replaced it")
+    func replacedWill() throws {
+        let stage = try stage(nodes: 3)
+        let hosts = stage.rig.rigWorkers.map(\.worker.host)
+        let source = try #require(hosts.firstIndex { $0.isLeading(.inbox, at: [0, 0]) })
+        let far = try #require(
+            (0..<3).first { $0 != source && !hosts[$0].isLeading(.retain, at: []) })
+        let (watcher, next) = (
+            stage.client("w", to: far), stage.client("new", to: 3 - source - far)
+        )
+        _ = stage.subscribe(watcher, "status")
+        let old = device(stage, to: source)
+        stage.settle([old, watcher]) { old.sending.isEmpty }
+        stage.rig.severed = [Rig.Direction(from: source, to: far)]
+        old.cut()
+        stage.settle([]) { !stage.frames(.delivery, to: far).isEmpty }
+        next.publish("status", "back", qos: .atLeastOnce, retain: true)
+        stage.pass([watcher], for: .milliseconds(300))
+        stage.rig.severed = []
+        stage.pass([watcher], for: .seconds(2))
+        #expect(watcher.received.map(\.payload) == ["online", "offline", "back"])
+    }
+
     @Test(
         "a slow subscriber of the will does not delay the next connection",
         arguments: [0, 60] as [UInt32])

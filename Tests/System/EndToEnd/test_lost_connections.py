@@ -1,9 +1,11 @@
 """Wills and `disconnected` events of connections that have ended earlier, or with their node."""
 
 import json
+import socket
 import unittest
 
 import harness
+from mqtt_client import CONNECT, prefixed
 
 DEVICES = ["kept", "banned", "deleted", "denied"]
 PASSWORD = "secret"
@@ -45,6 +47,20 @@ class LostConnectionTests(unittest.TestCase):
             if name.startswith("apus_messages_dropped_total") and "noPubPermission" in name) == 3)
         self.assertEqual(watcher.receive().topic, "wills/kept")
         self.assertEqual(watcher.pending(), [])
+
+    def test_connect_that_its_client_has_closed_takes_nothing_over(self):
+        nodes = self.start(3, {})
+        device = self.connect(nodes[0], "device")
+        device.subscribe("will")
+        host, port = nodes[1].listeners["tcp"].rsplit(":", 1)
+        for flags, fields in (2, ["device"]), (6, ["earlier-id", "will", "gone"]):
+            body = prefixed("MQTT") + bytes([4, flags, 0, 0]) + b"".join(map(prefixed, fields))
+            with socket.create_connection((host, int(port)), 30) as abandoned:
+                # The packet and the end of the stream arrive together, as they do after a stall.
+                abandoned.sendall(bytes([CONNECT << 4, len(body)]) + body, socket.MSG_MORE)
+                abandoned.shutdown(socket.SHUT_WR)
+                self.assertEqual(abandoned.recv(4), b"")
+        self.assertEqual(device.pending(), [])
 
     def test_other_nodes_report_the_clients_of_a_dead_node_and_publish_their_wills(self):
         nodes = self.start(3, {"tenantDefaults.EventTopicsEnabled": True})

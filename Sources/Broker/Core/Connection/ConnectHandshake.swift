@@ -17,6 +17,8 @@ struct ConnectHandshake {
     /// The number of times that the claim was retried because another user still held the client
     /// id.
     private var claimRetries: UInt8 = 0
+    /// Whether a claim has found that the client id has an owner.
+    var isTakeover = false
     /// An eviction that arrived before the claim or attach completed.
     private var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     /// The granted session expiry interval in seconds; 0xFFFFFFFF means that the session never

@@ -7,6 +7,8 @@ import Inbox
 /// immediately would publish its will, so each eviction waits `WorkerLimits.evictionTurns` turns.
 /// The count restarts while the broker has paused the connection, for at most
 /// `WorkerLimits.evictionTimeout`. Owned by one worker; in arrival order.
+///
+/// In a cluster, the new connection is read for as many turns before it asks for an eviction.
 struct EvictionQueue {
     struct Eviction {
         let message: OwnerEvictMessage
@@ -17,8 +19,10 @@ struct EvictionQueue {
     }
 
     private var evictions: [Eviction] = []
+    /// Each connection is listed at most once.
+    private var claimants: [(session: SessionRef, turnsLeft: Int)] = []
 
-    var isEmpty: Bool { evictions.isEmpty }
+    var isEmpty: Bool { evictions.isEmpty && claimants.isEmpty }
 
     /// The deadline of the oldest eviction, which applies if its connection stays paused.
     var nextDeadline: Instant { evictions.first?.latest ?? .distantFuture }
@@ -26,6 +30,18 @@ struct EvictionQueue {
     mutating func append(_ message: OwnerEvictMessage, from leader: WorkerAddress, now: Instant) {
         let latest = now + WorkerLimits.evictionTimeout
         evictions.append(Eviction(message: message, leader: leader, latest: latest))
+    }
+
+    mutating func append(claimant: SessionRef) {
+        claimants.append((claimant, WorkerLimits.evictionTurns))
+    }
+
+    /// Counts one turn in which connections were read, and returns those that may now take over.
+    mutating func takeDueClaimants() -> [SessionRef] {
+        for index in claimants.indices { claimants[index].turnsLeft -= 1 }
+        let due = claimants.prefix { $0.turnsLeft == 0 }.map(\.session)
+        claimants.removeFirst(due.count)
+        return due
     }
 
     /// Counts one turn in which connections were read, and returns the evictions that are due.
@@ -42,7 +58,7 @@ struct EvictionQueue {
 
     /// Whether an eviction waits only for further turns.
     func needsTurn(_ sessions: borrowing LocalSessionTable, now: Instant) -> Bool {
-        evictions.contains { !Self.isDeferred($0, sessions, now: now) }
+        !claimants.isEmpty || evictions.contains { !Self.isDeferred($0, sessions, now: now) }
     }
 
     /// Whether the broker has paused the connection, for example for a retained-message replay, so

@@ -173,6 +173,11 @@ extension Worker {
     func claim(_ session: SessionHandle) {
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
+        // If the client gives up and moves to another node, this will must not be published. Only
+        // a read shows that, so the connection is read until more input arrives.
+        if host.isClustered, session.pointee.cold?.will.message != nil {
+            port.resumeInput(session.pointee.connection)
+        }
         let name = sessionName(session)
         if draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
             return rejectAtAdmission(.serverUnavailable, DrainController.majorityStops, session)
@@ -189,7 +194,9 @@ extension Worker {
             ClaimQuery(
                 session: name, principal: session.pointee.principal, address: address,
                 connectionToken: session.token,
-                bindsPrincipal: settings.clientIDBoundToPrincipal))
+                bindsPrincipal: settings.clientIDBoundToPrincipal,
+                sparesOwner: host.isClustered && sendBuffer.versions.active >= .isolation
+                    && session.pointee.cold?.handshake.isTakeover == false))
         let isSent = sendQuery(
             .inbox, InboxKeys.routingKey(name), .claim(session.ref, name),
             query.encoded)
@@ -204,6 +211,12 @@ extension Worker {
         switch response.status {
         case .ok: break
         case .notAuthorised: return claimRefused(session)
+        case .repeated where host.isClustered && !coldState(session).handshake.isTakeover:
+            // A stalled node or link may have held this CONNECT until its client gave up, and the
+            // owner may be its next attempt. Reading shows whether the connection is still open.
+            coldState(session).handshake.isTakeover = true
+            port.resumeInput(session.pointee.connection)
+            return evictions.append(claimant: session.ref)
         case .repeated:
             // The query was resent, and the earlier copy is waiting for the current owner to leave.
             // This response arrived in place of the real one, so claim again.

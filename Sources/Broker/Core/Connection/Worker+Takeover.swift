@@ -25,6 +25,7 @@ extension Worker {
 
     func applyEvictions() {
         for due in evictions.takeDue(sessions, now: now) { carryOut(due.message, from: due.leader) }
+        for claimant in evictions.takeDueClaimants() { withSession(claimant) { claim($0) } }
     }
 
     private func carryOut(_ message: OwnerEvictMessage, from leader: WorkerAddress) {

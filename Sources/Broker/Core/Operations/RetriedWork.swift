@@ -19,6 +19,7 @@ enum RetriedWork {
     case intents(IntentReadyMessage)
     case routeRemoval(FilterTable.Vacated)
     case departure(DepartureTask)
+    case replacedWill(RetainTask)
     /// A retained-message replay whose range did not respond.
     case replay(ReplayTask)
     /// A publish into a congested outbox. It is acknowledged after `pause` retry intervals.

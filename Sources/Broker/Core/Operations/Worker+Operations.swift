@@ -91,8 +91,7 @@ extension Worker {
                 self.attached(attached, session)
             }
         case .storedSubscription(let task, let positions, let tenant):
-            let changes = isDone ? SubscriptionResult.decode(result.array) : nil
-            storedSubscriptionDone(task, positions, tenant, changes)
+            storedSubscriptionDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
         case .match(let batch): handleMatchResponse(batch, completion, result)
@@ -103,8 +102,7 @@ extension Worker {
             let statuses = isDone ? BatchResult.decode(result.array) : nil
             withSession(ref) { acknowledged(received, finished, statuses, $0) }
         case .outboxPut(let ref, let serial):
-            let put = isDone ? OutboxPutResult.decode(result.array) : nil
-            withSession(ref) { outboxPutDone(serial, put, $0) }
+            withSession(ref) { outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0) }
         case .pubrel(let ref, let packetID):
             withSession(ref) { released(packetID, isDone: isDone, $0) }
         case .outboxOutcome(let ref, let serial):
@@ -118,8 +116,7 @@ extension Worker {
             withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
         case .isolation(let query): handleIsolationResponse(query, isDone ? result.array : nil)
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
-        case .resumedRelease(let ref):
-            if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
+        case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .admin(let task): admin.rangeResponded(task, completion, result)
@@ -138,8 +135,7 @@ extension Worker {
             input.subscribing.release(&charge)
             if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task):
-            // Retry only if the command was not proposed. A proposed command still reaches its
-            // range.
+            // A command that was proposed still reaches its range, so it needs no retry.
             if completion.status == .unavailable { retryLater(.outboxDone(task)) }
             if isDone, task.isQueueFull {
                 outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
@@ -159,7 +155,8 @@ extension Worker {
         if let response {
             claimed(response, session)
         } else {
-            connectFailed(session, "claim")
+            refuseConnect(
+                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "claim")))
         }
     }
 
@@ -170,17 +167,15 @@ extension Worker {
         }
     }
 
-    private func connectFailed(_ session: SessionHandle, _ step: String) {
-        refuseConnect(session, .serverUnavailable, .disconnect(.inboxTransientError(reason: step)))
-    }
-
     private func attachFailed(
         _ completion: Completion, _ status: InboxStatus?, _ session: SessionHandle
     ) {
         // The attach was rejected or never proposed, so there is nothing to detach.
         if completion.status != .unknown { session.pointee.flags.remove(.attached) }
         guard status == .quotaExceeded else {
-            connectFailed(session, "attach: \(status.map { "\($0)" } ?? "no response")")
+            let reason = "attach: \(status.map { "\($0)" } ?? "no response")"
+            refuseConnect(
+                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: reason)))
             return
         }
         refuseConnect(

@@ -35,6 +35,7 @@ extension Worker {
             case .intents(let message): carryOut(IntentTask(message, isOwn: true))
             case .routeRemoval(let vacated): removeRoute(vacated)
             case .departure(let task): depart(task)
+            case .replacedWill(let task): queryReplacedWill(task)
             case .replay(let task): replayAgain(task)
             case .outboxPut(let ref, let serial, let pause):
                 acknowledgeLater(serial, pause: pause, ref)

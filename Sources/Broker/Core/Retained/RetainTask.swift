@@ -5,6 +5,7 @@ import Policy
 /// matched against subscriptions afterwards.
 final class RetainTask {
     enum State {
+        /// The message waits for its range, or for the will that it has replaced.
         case committing
         /// The message is routed as soon as the earlier ones of its topic are.
         case ready
@@ -27,6 +28,8 @@ final class RetainTask {
     var exhausted: ResourceType?
     /// The size of the topic's retained message after this one, if the quotas have room for it.
     var coveredBytes: Int?
+    /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
+    var replacedWill: (bucket: UInt16, deadline: Instant)?
 
     init(_ message: inout Message, _ origin: PublishOrigin, topicHash: UInt64) {
         record = message.record()

@@ -126,7 +126,13 @@ extension Worker {
         }
     }
 
+    /// Handles the result of a task's command, and then those of its `queryReplacedWill`.
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
+        if task.replacedWill != nil {
+            let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
+            if isDue || !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+            return
+        }
         task.releaseQuota(&tenants)
         switch status {
         case .unknown:
@@ -150,6 +156,10 @@ extension Worker {
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
                 let isRouted = !RetainOnlyPublisher.hasSent(task)
                 if !isRouted { finish(task.origin, .noMatchingSubscribers) }
+                if isRouted, let bucket = first?.willBucket {
+                    task.replacedWill = (bucket, now + WorkerLimits.replacedWillTimeMax)
+                    return queryReplacedWill(task)
+                }
                 advanceRetained(task, isRouted ? .ready : .finished)
             } else {
                 if let resource = task.exhausted { reportExhausted(resource, task) }
@@ -158,13 +168,29 @@ extension Worker {
         }
     }
 
+    /// Asks whether the will that a message has replaced has reached its subscribers. If the
+    /// message overtook it, they would end up with the will, and the store with the message.
+    func queryReplacedWill(_ task: RetainTask) {
+        guard let (bucket, deadline) = task.replacedWill, now < deadline else {
+            return advanceRetained(task, .ready)
+        }
+        let query = InboxQuery.pendingWills(tenant: tenants.name(of: task.tenant), bucket: bucket)
+        let isSent =
+            client.canRetryQuery
+            && sendQuery(.inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
+        if !isSent, !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+    }
+
     /// Handles a will whose topic has a newer retained message. A will that was held back is
     /// dropped, so that subscribers agree with the store. Any other is still delivered.
     private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
         let endedAt = outbox.connectionEndedAt ?? .zero
         let isLate =
             messageTime.milliseconds > endedAt.milliseconds + WorkerLimits.promptWillMilliseconds
-        guard isLate || outbox.ready?.willCause.lostEpoch != nil else {
+        // A partition closes connections whose clients return at once.
+        let node = outbox.ready.flatMap { WillEnvelope($0.record).node }
+        let isFailover = host.clusterView.outside.contains { $0 == node }
+        guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
             return advanceRetained(task, .ready)
         }
         let message = Message(record: task.record.bytes, tenant: task.tenant)

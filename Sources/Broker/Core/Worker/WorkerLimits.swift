@@ -110,6 +110,8 @@ package enum WorkerLimits {
     /// does not respond is fenced before that. A node that is stopping does not wait for a fence.
     package static let roundTimeout = Duration.seconds(30)
     package static let drainRoundTimeout = Duration.milliseconds(500)
+    /// How long a retained message asks for the delivery of another client's will that it replaces.
+    package static let replacedWillTimeMax = Duration.seconds(10)
     /// A will counts as held back this many milliseconds after the end of its connection.
     package static let promptWillMilliseconds: UInt64 = 500
     /// How much of a persistent session's queue its inbox may push ahead: the minimum, and the

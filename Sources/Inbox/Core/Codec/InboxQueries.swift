@@ -25,10 +25,13 @@ package enum InboxQuery: Equatable, Sendable {
     case peek(SessionName, from: UInt64, limit: UInt32)
     /// Returns the state of the publish with this idempotency key.
     case keyedPublish(SessionName, key: [UInt8])
+    /// Returns whether a client of the tenant in this bucket has a will in its outbox, as an
+    /// `OutboxOutcome`. From `ClusterVersion.isolation` on.
+    case pendingWills(tenant: [UInt8], bucket: UInt16)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
-        case groups, peek, keyedPublish
+        case groups, peek, keyedPublish, pendingWills
     }
 
     /// The encoded query.
@@ -55,6 +58,10 @@ package enum InboxQuery: Equatable, Sendable {
             writer.append(Kind.keyedPublish.rawValue)
             publisher.encode(into: &writer)
             writer.append(lengthPrefixed16: key)
+        case .pendingWills(let tenant, let bucket):
+            writer.append(Kind.pendingWills.rawValue)
+            writer.append(lengthPrefixed16: tenant)
+            writer.append(bigEndian: bucket)
         case .show(let session):
             writer.append(Kind.show.rawValue)
             session.encode(into: &writer)
@@ -88,6 +95,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .groups: .groups(ListQuery(&fields))
             case .peek: .peek(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
+            case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))
@@ -106,11 +114,15 @@ package struct ClaimQuery: Equatable, Sendable {
     package var connectionToken: UInt64
     /// If true, the claim is rejected when the client ID belongs to a different principal.
     package var bindsPrincipal: Bool
+    /// If true, a client ID that has an owner is not taken over, and the response is `repeated`.
+    /// From `ClusterVersion.isolation` on.
+    package var sparesOwner: Bool
 
     package init(
         session: SessionName, principal: [UInt8], address: WorkerAddress, connectionToken: UInt64,
-        bindsPrincipal: Bool
+        bindsPrincipal: Bool, sparesOwner: Bool = false
     ) {
+        self.sparesOwner = sparesOwner
         self.session = session
         self.principal = principal
         self.address = address
@@ -123,7 +135,7 @@ package struct ClaimQuery: Equatable, Sendable {
         writer.append(lengthPrefixed16: principal)
         writer.append(address: address)
         writer.append(bigEndian: connectionToken)
-        writer.append(bindsPrincipal ? 1 : 0)
+        writer.append(UInt8(bindsPrincipal ? 1 : 0) | (sparesOwner ? 2 : 0))
     }
 
     init(_ fields: inout FieldReader) {
@@ -131,7 +143,9 @@ package struct ClaimQuery: Equatable, Sendable {
         principal = fields.bytes16()
         address = fields.address()
         connectionToken = fields.u64()
-        bindsPrincipal = fields.flag()
+        let flags = fields.u8()
+        if flags > 3 { fields.fail() }
+        (bindsPrincipal, sparesOwner) = (flags & 1 != 0, flags & 2 != 0)
     }
 }
 

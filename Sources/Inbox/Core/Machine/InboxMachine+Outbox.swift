@@ -254,6 +254,9 @@ extension InboxMachine {
             if entry.willNumber > 0 {
                 beginKey(index, .will, entry.willNumber)
                 delete(output)
+                let session = sessions[index]
+                workSummary.wills.add(
+                    -1, tenant: session.pointee.tenant, bucket: session.pointee.bucket)
                 if !extras.hasWillInOutbox { reportWillsPublished(index, output) }
             }
             if sequence + 1 == extras.outboxNext { putCounters(index, output) }
@@ -333,13 +336,13 @@ extension InboxMachine {
     }
 
     func scheduleRetry() {
-        guard leaderTerm != nil, !work.isEmpty, nextRetry == .max else { return }
-        nextRetry = time.milliseconds + InboxLimits.retryMilliseconds
+        guard leaderTerm != nil, !work.isEmpty, workSummary.nextRetry == .max else { return }
+        workSummary.nextRetry = time.milliseconds + InboxLimits.retryMilliseconds
     }
 
     /// Resends the intents and outbox entries that are still pending after their timeout.
     func retryWork(_ output: MachineOutput) {
-        guard time.milliseconds >= nextRetry else { return }
+        guard time.milliseconds >= workSummary.nextRetry else { return }
         for index in work {
             guard let extras = sessions[index].pointee.extras else { continue }
             emitOverdueIntents(index, output)
@@ -349,7 +352,7 @@ extension InboxMachine {
                 pumpOutboxAgain(index, extras, output)
             }
         }
-        nextRetry = .max
+        workSummary.nextRetry = .max
         scheduleRetry()
     }
 }

@@ -58,6 +58,31 @@ extension InboxMachine {
         }
     }
 
+    /// Responds to the query of a retained message that must not overtake another client's will.
+    func pendingWills(
+        _ tenant: [UInt8], bucket: UInt16, _ ticket: QueryTicket, _ output: MachineOutput
+    ) {
+        if !workSummary.wills.isCounting {
+            workSummary.wills.beginCounting()
+            for index in work {
+                let session = sessions[index]
+                let count = extras(index).outbox.count { $0.willNumber > 0 }
+                workSummary.wills.add(
+                    count, tenant: session.pointee.tenant, bucket: session.pointee.bucket)
+            }
+        }
+        var outcome = OutboxOutcome.willsPublished
+        if let tenant = tenants.find(tenant),
+            workSummary.wills.contains(tenant: tenant, bucket: bucket)
+        {
+            outcome.state = .pending
+        }
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            outcome.encode(into: &writer)
+        }
+    }
+
     /// Responds to a query from a connection that has not received the outcome.
     func outboxOutcome(
         _ name: SessionName, packetID: UInt16, _ ticket: QueryTicket, _ output: MachineOutput

@@ -7,7 +7,7 @@ extension InboxMachine {
     func claim(_ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         guard leaderTerm != nil else { return respond(ticket, .notLeader, output) }
         let record = find(claim.session)
-        if record >= 0, claim.bindsPrincipal, !isPrincipal(claim.principal, of: record) {
+        if record >= 0, claim.bindsPrincipal, !sessions[record].pointee.admits(claim.principal) {
             return respond(ticket, .notAuthorised, output)
         }
         var owner = findOwner(claim.session)
@@ -20,6 +20,8 @@ extension InboxMachine {
             grant(owner, ticket, output)
         } else if claim.bindsPrincipal, !claim.principal.elementsEqual(owners.principal(owner)) {
             respond(ticket, .notAuthorised, output)
+        } else if claim.sparesOwner {
+            respond(ticket, .repeated, output)
         } else {
             wait(for: owner, claim, ticket, output)
         }
@@ -27,14 +29,6 @@ extension InboxMachine {
 
     private func respond(_ ticket: QueryTicket, _ status: InboxStatus, _ output: MachineOutput) {
         output.respond(ticket) { ClaimResponse(status: status).encode(into: &$0) }
-    }
-
-    private func isPrincipal(_ principal: [UInt8], of record: Int32) -> Bool {
-        let session = sessions[record]
-        guard session.pointee.kind == .stored || session.pointee.kind == .willOnly else {
-            return true
-        }
-        return principal.withUnsafeBytes { equal($0, session.pointee.bytes.principal) }
     }
 
     private func findOwner(_ session: SessionName) -> Int32 {
@@ -276,5 +270,12 @@ extension InboxMachine {
         for owner in owners.indices where owners.address(of: owner).node == node {
             release(owner, output)
         }
+    }
+}
+
+extension Session {
+    /// Whether the record is not bound to another principal.
+    fileprivate func admits(_ principal: [UInt8]) -> Bool {
+        kind != .stored && kind != .willOnly || principal.elementsEqual(bytes.principal)
     }
 }

@@ -127,6 +127,8 @@ extension InboxMachine {
     func publishWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
         extras.will = nil
+        let session = sessions[index]
+        workSummary.wills.add(1, tenant: session.pointee.tenant, bucket: session.pointee.bucket)
         appendOutbox(
             index, willNumber: will.number, byteCount: will.byteCount, record: nil,
             cause: will.cause, position,

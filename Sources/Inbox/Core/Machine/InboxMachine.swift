@@ -64,8 +64,7 @@ package final class InboxMachine: RangeMachine {
     var owners: OwnerTable
     /// The records that have pending outbox entries or intents, in no particular order.
     var work: [Int32] = []
-    /// When pending outbox entries and intents are next checked for a retry, in range time.
-    var nextRetry = UInt64.max
+    var workSummary = WorkSummary()
     var reads: [UInt64: PendingRead] = [:]
     /// The total bytes of messages that in-flight reads for queues will return.
     var readBytes = 0
@@ -159,7 +158,7 @@ package final class InboxMachine: RangeMachine {
     package var nextDue: WallTime {
         if !fences.isEmpty || mustRestartReads { return .zero }
         let timer = sessions.firstScheduled?.due ?? .max
-        return WallTime(milliseconds: leaderTerm == nil ? timer : min(timer, nextRetry))
+        return WallTime(milliseconds: leaderTerm == nil ? timer : min(timer, workSummary.nextRetry))
     }
 
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
@@ -178,6 +177,8 @@ package final class InboxMachine: RangeMachine {
                 subscriptions(session, skip: Int(skip), ticket, output)
             case .owner(let session): showOwner(session, ticket, output)
             case .progress(let query): progress(query, ticket, output)
+            case .pendingWills(let tenant, let bucket):
+                pendingWills(tenant, bucket: bucket, ticket, output)
             case .outboxOutcome(let session, let packetID):
                 outboxOutcome(session, packetID: packetID, ticket, output)
             case nil: output.respond(ticket) { $0.append(status: .malformed) }
@@ -262,7 +263,7 @@ package final class InboxMachine: RangeMachine {
         if let position { owners.earlyPushes.ledTerm = position.term }
         sessions.forEach { dropVolatileState(of: $0) }
         leaderTerm = position?.term
-        nextRetry = .max
+        workSummary = WorkSummary()
         guard let position else { return }
         time = max(time, position.time)
         for session in work { emitWork(session, output) }
