@@ -77,7 +77,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private func receive(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             if sender.node == node { follow(kind, body) }
-            if kind == .gossipAddress { receiveGossipAddress(body) }
+            // This is sent when a link opens, and does not show that the link works.
+            if kind == .gossipAddress { return receiveGossipAddress(body) }
             if kind == .raft, body.byteCount > Self.controlBytesMax, isWorkerBehind { return }
             machine.receive(kind, body, from: sender)
         }
