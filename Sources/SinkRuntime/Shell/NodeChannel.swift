@@ -13,6 +13,18 @@ final class NodeChannel: Sendable {
         /// The responses that are expected. Each is empty until it arrives.
         var responses: [UInt32: [UInt8]] = [:]
         var pushes: [[UInt8]] = []
+        /// The numbers of the current batch of publishes, and how many have no response yet.
+        var batch: ClosedRange<UInt32>?
+        var openPublishes = 0
+
+        /// Returns whether to wake the thread. Of a batch, only the last response does that.
+        mutating func receive(_ bytes: [UInt8], for number: UInt32) -> Bool {
+            guard responses[number]?.isEmpty == true else { return false }
+            responses[number] = bytes
+            guard batch?.contains(number) == true else { return true }
+            openPublishes -= 1
+            return openPublishes <= 0
+        }
     }
 
     let address: WorkerAddress
@@ -32,9 +44,7 @@ final class NodeChannel: Sendable {
                     mail.pushes.append(bytes)
                     return true
                 }
-                guard mail.responses[number] != nil else { return false }
-                mail.responses[number] = bytes
-                return true
+                return mail.receive(bytes, for: number)
             }
             if isExpected { wakeup.signal() }
         }
@@ -70,20 +80,29 @@ final class NodeChannel: Sendable {
         let number = mail.withLock { mail in
             mail.lastNumber = max(mail.lastNumber &+ 1, 1)
             if isExpected { mail.responses[mail.lastNumber] = [] }
+            if case .publish = request {
+                mail.batch = min(mail.batch?.lowerBound ?? .max, mail.lastNumber)...mail.lastNumber
+                mail.openPublishes += 1
+            }
             return mail.lastNumber
         }
         let envelope = request.envelope(
             ticket: ConnectorTicket.make(channel: id, number: number),
             to: target.flatMap { $0.node == address.node ? nil : $0 } ?? address)
         if let failure = gateway.post(envelope, on: id), isExpected {
-            mail.withLock { $0.responses[number] = AdminResponse.refused(failure).encoded }
+            mail.withLock { _ = $0.receive(AdminResponse.refused(failure).encoded, for: number) }
             wakeup.signal()
         }
         return number
     }
 
     /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
-    func beginBatch() { mail.withLock { $0.lastNumber |= ConnectorTicket.batchMask } }
+    func beginBatch() {
+        mail.withLock { mail in
+            mail.lastNumber |= ConnectorTicket.batchMask
+            (mail.batch, mail.openPublishes) = (nil, 0)
+        }
+    }
 
     /// Returns the response if it has arrived.
     func take(_ number: UInt32) -> AdminResponse? {

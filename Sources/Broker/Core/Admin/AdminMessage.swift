@@ -93,14 +93,14 @@ package struct AdminProperties: Equatable, Sendable {
             writer.append(PropertyID.payloadFormatIndicator.rawValue)
             writer.append(payloadFormat)
         }
-        for (id, value) in [
-            (PropertyID.contentType, contentType), (.responseTopic, responseTopic),
-            (.correlationData, correlationData),
-        ] {
-            guard let value else { continue }
+        func append(_ id: PropertyID, _ value: [UInt8]?, to writer: inout ByteWriter) {
+            guard let value else { return }
             writer.append(id.rawValue)
             writer.append(lengthPrefixed16: value)
         }
+        append(.contentType, contentType, to: &writer)
+        append(.responseTopic, responseTopic, to: &writer)
+        append(.correlationData, correlationData, to: &writer)
         for pair in userProperties {
             writer.append(PropertyID.userProperty.rawValue)
             writer.append(lengthPrefixed16: pair.name)

@@ -27,7 +27,10 @@ extension ByteReader {
     }
 
     mutating func tenant(_ bytes: RawSpan) throws(ByteShortage) -> TenantName {
-        guard let name = TenantName(try text(bytes)) else { throw ByteShortage() }
+        let part = try takeLengthPrefixed16(bytes)
+        guard let name = TenantName(bytes: bytes.extracting(part.range)) else {
+            throw ByteShortage()
+        }
         return name
     }
 

@@ -24,8 +24,8 @@ package struct SinkDefinition: Sendable {
 
     /// A batch is sent when it reaches one of these limits.
     package struct Batch: Equatable, Sendable {
-        package let messages: Int
-        package let bytes: Int
+        package var messages = 1_000
+        package var bytes = 512 << 10
         package let delay: Duration
     }
 
@@ -64,11 +64,11 @@ package struct SinkDefinition: Sendable {
         condition = try reader.value("where", Condition.init)
         destination = try SinkDestination(reader, topics: topics)
         let limits = try reader.object("batch", ["messages", "bytes", "delay"])
-        let delay = destination.defaultDelay
+        let standard = destination.defaultBatch
         batch = Batch(
-            messages: try limits.number("messages", in: 1...10_000) ?? 1_000,
-            bytes: try limits.size("bytes", in: 1...(16 << 20)) ?? 512 << 10,
-            delay: try limits.duration("delay", in: .zero ... .seconds(60)) ?? delay)
+            messages: try limits.number("messages", in: 1...10_000) ?? standard.messages,
+            bytes: try limits.size("bytes", in: 1...(16 << 20)) ?? standard.bytes,
+            delay: try limits.duration("delay", in: .zero ... .seconds(60)) ?? standard.delay)
         guard partitions == 1 || !isTwoWay else {
             throw reader.error(
                 "partitions", "must be 1, because a two-way bridge has one connection", "remove it")

@@ -56,12 +56,15 @@ package indirect enum SinkDestination: Sendable {
         }
     }
 
-    /// Waiting for more messages pays only where a batch is one request.
-    var defaultDelay: Duration {
-        switch self {
-        case .http(let http): http.format == .single ? .zero : .milliseconds(10)
-        case .kafka, .postgres, .custom: .milliseconds(10)
-        case .mqtt, .republish: .zero
+    /// Waiting for more messages pays only where a batch is one request. librdkafka divides a batch
+    /// into requests itself, so a large one only saves waiting for the last of them.
+    var defaultBatch: SinkDefinition.Batch {
+        let delay = Duration.milliseconds(10)
+        return switch self {
+        case .kafka: .init(messages: 10_000, bytes: 2 << 20, delay: delay)
+        case .http(let http): .init(delay: http.format == .single ? .zero : delay)
+        case .postgres, .custom: .init(delay: delay)
+        case .mqtt, .republish: .init(delay: .zero)
         }
     }
 }
