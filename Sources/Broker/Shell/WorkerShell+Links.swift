@@ -37,6 +37,12 @@ extension WorkerShell: LinkOwner {
             let peer = hello?.address?.description ?? "an unknown peer"
             if verdict == .version, let hello, let own = links?.versions {
                 options.notice("link from \(peer) refused: \(own.conflict(with: hello.versions))")
+            } else if verdict == .wrongNode, let hello, hello.identity.cluster != ClusterID.none {
+                options.notice(
+                    "link from \(peer) refused: wrongNode; it expects node "
+                        + "\(hello.target.rawValue) here. "
+                        + "If that node's data is lost, use `apus ctl node evict`, or "
+                        + "`apus ctl cluster recover` if the cluster has no majority without it")
             } else if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
