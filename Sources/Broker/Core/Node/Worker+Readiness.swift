@@ -43,10 +43,12 @@ extension Worker {
         let view = host.clusterView
         return StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {
-                // The home of a local replica knows for how long it has had no leader.
+                // The home of a local replica knows for how long it has had no leader. A remote
+                // range that only a response has named was just split off, and is electing one.
                 let isUnusable =
-                    ($0.leader?.node).map(view.excluded.contains) ?? !$0.hasReplica(
-                        on: address.node)
+                    ($0.leader?.node).map(view.excluded.contains)
+                    ?? (!$0.hasReplica(on: address.node)
+                        && host.map.descriptor($0.id).map { $0.leader == nil } == true)
                 return isUnusable || host.isWithoutLeader($0.id, overdueAt: now)
                     || remoteRanges.isSilent($0, at: now) || view.lacksQuorum($0)
             }.map { "\(store) range \($0.id.number)" }
