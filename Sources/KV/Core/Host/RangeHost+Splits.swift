@@ -262,9 +262,15 @@ extension RangeHost {
     func fence(
         _ node: NodeID, through epoch: LivenessEpoch, in replica: RangeReplica
     ) {
+        // See `ApplyPosition.ofEpochChange`.
+        let hasTime =
+            isClustered && replica.descriptor.id == .system && replica.isLeading
+            && max(replica.version, sendBuffer.versions.active) >= .isolation
+        let lastHeardAt = hasTime ? liveness.lastHeard(node, at: now, time(of: replica)) : nil
         enqueue(.fence, from: address, replica) { writer in
             writer.append(bigEndian: node.rawValue)
             writer.append(bigEndian: epoch.rawValue)
+            if let lastHeardAt { writer.append(bigEndian: lastHeardAt.milliseconds) }
         }
     }
 }
