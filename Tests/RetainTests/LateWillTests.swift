@@ -59,6 +59,19 @@ struct LateWillTests {
         #expect(will(of: 1, clears: true) == .kept)
     }
 
+    @Test("a status that was held up does not replace another client's clearly newer one")
+    func heldUpStatus() {
+        publish(by: 9, at: 5_000)
+        for (time, code) in [(50, .overtaken), (4_500, .replaced)] as [(UInt64, RetainCode)] {
+            let record = record(by: 1, at: time)
+            let status = WillCondition(statusOf: 1, at: WallTime(milliseconds: time))
+            let results = bench.apply {
+                $0.set(tenant: [1], topic: [2], record: record.span.bytes, will: status)
+            }
+            #expect(results.map(\.code) == [code])
+        }
+    }
+
     @Test("a second copy of a will does not replace the next connection's message")
     func secondCopy() {
         #expect(will(of: 1) == .stored)

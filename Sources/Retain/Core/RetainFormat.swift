@@ -3,6 +3,10 @@ import KV
 
 /// The limits of the retain store's tables, commands and queries.
 package enum RetainLimits {
+    /// A held-up status yields to a message that was published this much later, and that was stored
+    /// within the window. Both keep a clock that is set back from blocking a topic.
+    package static let statusMarginSeconds: UInt64 = 1
+    package static let statusWindowSeconds: UInt64 = 10
     /// For this long after a will was retained, its delivery is assumed to be possibly unfinished.
     package static let willDeliverySeconds: UInt64 = 300
     /// The maximum number of items in one command. Their results must fit in a range's result.
@@ -51,8 +55,8 @@ package enum RetainCode: UInt8, Sendable, CaseIterable {
     /// Some of the tenant's topics were removed. The result's version field holds the number of
     /// remaining topics.
     case tenantExpired = 4
-    /// This message or a later one of the same outbox was already applied, so nothing changed. The
-    /// result's version is below that of any newer message.
+    /// This message, a later one of the same outbox or a newer status was already applied, so
+    /// nothing changed. The result's version is below that of any newer message.
     case overtaken = 5
     /// The message is younger than the command's minimum age, or newer than its
     /// `WillCondition`, so it stays.
@@ -105,7 +109,7 @@ enum RetainAction: UInt8 {
 
     /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
-    /// From `ClusterVersion.isolation` on: the message is a will, and a `WillCondition` follows.
+    /// From `ClusterVersion.isolation` on: a `WillCondition` follows.
     static let hasCondition: UInt8 = 0x40
 }
 
@@ -119,7 +123,7 @@ enum RetainAction: UInt8 {
 ///   expire:   3 u8, tenant s16
 ///   clear if old: 4 u8, tenant s16, topic s16, minimum age in seconds u32
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
-///             0xC1 and 0xC2 have a `WillCondition` after the source
+///             0xC1 and 0xC2 have a `WillCondition` after the source, 0x41 and 0x42 in its place
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64,
 ///             and a bucket u16 if the code has the flag 0x80
 /// ```

@@ -129,12 +129,19 @@ package final class RetainMachine: RangeMachine {
         topic.withUnsafeBytes { bytes in index.tenant(tenant).flatMap { index.find($0, bytes) } }
     }
 
-    /// The result for an outbox message that must not replace the topic's entry `known`, or nil if
+    /// The result for a late message that must not replace the topic's entry `known`, or nil if
     /// it may. `stamp` is nil if the message clears the topic.
     private func lateResult(
         _ origin: Origin, _ stamp: MessageStamp?, _ known: UInt32?
     ) -> RetainResult? {
-        guard let source = origin.source else { return nil }
+        guard let source = origin.source else {
+            guard let status = origin.will, let known,
+                status.isOutdated(by: index.stamp(known), mayBeRepeat: false),
+                Self.moment(of: index.version(known))
+                    .advanced(bySeconds: RetainLimits.statusWindowSeconds) > origin.position.time
+            else { return nil }
+            return RetainResult(code: .overtaken, version: 1)
+        }
         let stored = known.map { index.stamp($0) }
         if let will = origin.will, let stored,
             will.isOutdated(by: stored, mayBeRepeat: marks.hasOverflowed)

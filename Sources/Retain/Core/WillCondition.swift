@@ -19,6 +19,15 @@ package struct WillCondition: Equatable, Sendable {
         self.dispatchedAt = dispatchedAt
     }
 
+    /// The condition of a connection's publish to the topic of its own will. If an outage holds the
+    /// publish up, it would replace the status of the device's next client ID, and the will would
+    /// follow it.
+    package init(statusOf publisherHash: UInt64, at time: WallTime) {
+        self.init(
+            publisherHash: publisherHash,
+            endedAt: time.advanced(bySeconds: RetainLimits.statusMarginSeconds), dispatchedAt: time)
+    }
+
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         publisherHash = try reader.readUInt64(bytes)
         endedAt = WallTime(milliseconds: try reader.readUInt64(bytes))

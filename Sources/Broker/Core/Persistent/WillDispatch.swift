@@ -34,9 +34,10 @@ struct WillDispatch {
     /// When the connection ended, or the last time at which its lost node was known to be alive.
     func endTime(on node: NodeID?, _ cause: WillCause, _ host: RangeHost, now: WallTime) -> WallTime
     {
-        guard cause.lostEpoch != nil else { return cause.closedAt ?? now }
-        guard host.isClustered, let node, let endedAt = host.nodeRegistry[node]?.endedAt,
-            endedAt != .zero
+        guard let epoch = cause.lostEpoch else { return cause.closedAt ?? now }
+        // A will that was stored before `ClusterVersion.isolation` does not name its node.
+        let lost = host.nodeRegistry.nodes.filter { $0 == node || node == nil && $1.ended == epoch }
+        guard host.isClustered, let endedAt = lost.values.map(\.endedAt).max(), endedAt != .zero
         else { return startedAt }
         return endedAt
     }

@@ -48,6 +48,11 @@ extension Worker {
             will = WillCondition(
                 publisherHash: message.publisherHash, endedAt: endedAt,
                 dispatchedAt: message.publishedAt)
+        } else if host.isClustered, source == nil, let reading = input.reading,
+            let own = sessions[reading].pointee.cold?.will.message, own.retain, own.topic == topic,
+            sendBuffer.versions.active >= .isolation
+        {
+            will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
         }
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
