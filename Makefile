@@ -53,7 +53,7 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
 	tsc --project $(CONSOLE_FILES)
 
-docs: deps ## regenerate Docs/CONFORMANCE.md, Docs/CONFIGURATION.md and Docs/MONITORING.md
+docs: deps ## regenerate the pages on configuration, metrics and conformance
 	$(BUILD_TESTS)
 	APUS_WRITE_DOCS=1 $(RUN_TESTS) --filter 'Tidy|OptionTests|MonitoringPageTests'
 

@@ -72,8 +72,8 @@ func tool(_ name: String, path: String, _ imports: [String]) -> Target {
 var dependencies: [Package.Dependency] = []
 var products: [Product] = []
 
-// The targets follow the layers in Docs/ARCHITECTURE.md: a module may import only the modules
-// listed for it.
+// The targets follow the layers in Docs/Internals/ARCHITECTURE.md: a module may import only the
+// modules listed for it.
 var targets: [Target] = [
     cShim("CLinux", links: ["uring"]),
     cShim("COpenSSL", links: ["ssl", "crypto"]),

@@ -2,7 +2,7 @@
 #
 #   Check this file:  sudo -u apus apus check --config /etc/apus/apus.yaml
 #   Apply it:         sudo systemctl reload apus    (listeners and cluster need a restart)
-#   All options:      /usr/share/doc/apus/Docs/CONFIGURATION.md
+#   All options:      /usr/share/doc/apus/Docs/Reference/CONFIGURATION.md
 #
 # The user apus must be able to read every file that is named here.
 
@@ -41,7 +41,7 @@ admin:
   apiKeyFile: /etc/apus/api-keys
 
 # Form a cluster. The initial members need the same list, the same key file and an empty data
-# directory. /usr/share/doc/apus/Docs/DEPLOYMENT.md has the steps.
+# directory. /usr/share/doc/apus/Docs/Run/CLUSTER.md has the steps.
 #cluster:
 #  nodes: [10.0.0.1:7947, 10.0.0.2:7947, 10.0.0.3:7947]
 #  keyFile: /etc/apus/cluster.key

@@ -15,7 +15,7 @@
 #   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs, except Helm
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
-# Fails if Swift or a library is older than Docs/DEPLOYMENT.md allows, and warns about an old kernel.
+# Fails if Swift or a library is older than Docs/Start/INSTALL.md allows, and warns about an old kernel.
 # Says nothing and changes nothing when everything is there.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -144,7 +144,7 @@ header_version() { # header, macro of the major version, macro of the minor vers
 
 need_version() { # name, version (empty if not installed), minimum
     is_older "$2" "$3" || return 0
-    echo "Apus needs $1 $3 or newer, and this system has $2; see Docs/DEPLOYMENT.md" >&2
+    echo "Apus needs $1 $3 or newer, and this system has $2; see Docs/Start/INSTALL.md" >&2
     exit 1
 }
 

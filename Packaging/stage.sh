@@ -19,7 +19,7 @@ stage=$target.new
 rm -rf "$stage"
 share=$stage/share
 mkdir -p "$stage/bin" "$share"/{man/man1,bash-completion/completions,zsh/site-functions} \
-    "$share"/{fish/vendor_completions.d,doc/apus/Docs,doc/apus/examples}
+    "$share"/{fish/vendor_completions.d,doc/apus/examples}
 
 for name in apus apus-perf; do
     strip --remove-section=.comment -o "$stage/bin/$name" "$programs/$name"
@@ -43,8 +43,8 @@ done
 # Completions are sourced, not executed.
 sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
 
-install -m 644 "$repository"/{README.md,CHANGELOG.md,LICENSE} "$share/doc/apus"
-install -m 644 "$repository"/Docs/*.* "$share/doc/apus/Docs"
+install -m 644 "$repository"/LICENSE "$share/doc/apus"
+"$repository/Packaging/copy-manual.sh" "$share/doc/apus"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 

@@ -58,7 +58,7 @@ OpenSSL 3, libxcrypt, zlib, and libcurl 7.87 or newer, built with OpenSSL. On De
     apt install libcrypt1 libcurl4 libssl3 libstdc++6 zlib1g
 The other libraries are in lib/apus, which must stay beside bin.
 
-The manual starts at share/doc/apus/README.md.
+The manual starts at share/doc/apus/Docs/README.md.
 END
 
 mkdir -p "$output"

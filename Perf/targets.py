@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Measures the rows of Docs/PERFORMANCE.md with `apus-perf compare`, and writes its tables and charts.
+"""Measures the rows of Docs/Internals/PERFORMANCE.md with `apus-perf compare`, and writes its tables and charts.
 
 The output folder gets the runs, the log and the HTML report of each row, and a copy of the page. Its
 results accumulate, so --only repeats some rows and keeps the others. The exit status is 1 if a run
@@ -22,7 +22,7 @@ from Suite import charts, rows, tables
 from Suite.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PAGE = ROOT / "Docs/PERFORMANCE.md"
+PAGE = ROOT / "Docs/Internals/PERFORMANCE.md"
 PUBLISHED = ROOT / "Perf/Baselines/results.json"
 ROW_SECONDS_MAX = 180
 
@@ -51,7 +51,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--out", type=pathlib.Path, default=ROOT / ".build/bench", help="output folder")
     parser.add_argument("--list", action="store_true", help="print the command of each row and exit")
     parser.add_argument("--no-run", action="store_true", help="use the results in the output folder")
-    parser.add_argument("--publish", action="store_true", help="also update Docs/PERFORMANCE.md and README.md")
+    parser.add_argument("--publish", action="store_true", help="also update the manual and README.md")
     options = parser.parse_args()
     try:
         options.rows = [row for row in rows.ROWS if any(re.search(options.only, x) for x in (row.name, row.table))]
@@ -131,8 +131,8 @@ def publish(results: Results) -> None:
     published.timeline = results.timeline or published.timeline
     published.write(PUBLISHED)
     write_page(published, PAGE)
-    readme = ROOT / "README.md"
-    readme.write_text(tables.fill(readme.read_text(), tables.render(published)))
+    for page in (ROOT / "README.md", ROOT / "Docs/Compare/RESULTS.md"):
+        page.write_text(tables.fill(page.read_text(), tables.render(published)))
 
 
 def main() -> int:

@@ -117,7 +117,7 @@ fuzz-api: deps .build-python/installed ## run schemathesis against the API of th
 	$(call build,apus)
 	.build-python/bin/python -B Tests/System/EndToEnd/fuzz_api.py $(ARGS)
 
-embedding: deps ## build and run the example of Docs/EMBEDDING.md against the last commit
+embedding: deps ## build and run the example of Docs/Build/EMBEDDING.md against the last commit
 	Tests/System/Embedding/check_example.py $(ARGS)
 
 differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
@@ -180,7 +180,7 @@ bench-baselines: ## write the measured costs as the new ceilings
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench baselines
 
-bench-targets: ## measure the tables of Docs/PERFORMANCE.md [ARGS="--only burst"]
+bench-targets: ## measure the tables of Docs/Internals/PERFORMANCE.md [ARGS="--only burst"]
 	Packaging/install-deps.sh --clients
 	$(call build,apus)
 	$(call build,apus-perf)

@@ -1,4 +1,4 @@
-"""Formats the results as the Markdown tables of Docs/PERFORMANCE.md and README.md."""
+"""Formats the results as the Markdown tables of Docs/Internals/PERFORMANCE.md and README.md."""
 
 import re
 import statistics

@@ -2,8 +2,8 @@ import Base
 import KV
 import Testing
 
-/// Checks that the formats of Docs/FORMATS.md are encoded exactly as in the first release, and that
-/// they decode again.
+/// Checks that the formats of Docs/Internals/FORMATS.md are encoded exactly as in the first
+/// release, and that they decode again.
 struct FormatTests {
     static let address = WorkerAddress(node: NodeID(0x0102), worker: WorkerIndex(3))
     static let range = RangeID(store: .inbox, number: 0x11)

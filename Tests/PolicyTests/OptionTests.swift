@@ -316,10 +316,10 @@ struct OptionTests {
         _ = try BanFileDecoder.decode(Array(ConfigurationExamples.bans.utf8), path: "bans")
     }
 
-    @Test("Docs/CONFIGURATION.md matches the page generated from the option tables")
+    @Test("Docs/Reference/CONFIGURATION.md matches the page generated from the option tables")
     func reference() throws {
         let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../Docs/CONFIGURATION.md").standardizedFileURL
+            .appendingPathComponent("../../Docs/Reference/CONFIGURATION.md").standardizedFileURL
         if ProcessInfo.processInfo.environment["APUS_WRITE_DOCS"] == "1" {
             try Data(ConfigurationPages.reference.utf8).write(to: url)
         }

@@ -3,8 +3,8 @@ import Raft
 import TestKit
 import Testing
 
-/// Checks that the formats in the Raft section of Docs/FORMATS.md are encoded exactly as in the
-/// first release, and that they decode again.
+/// Checks that the formats in the Raft section of Docs/Internals/FORMATS.md are encoded exactly as
+/// in the first release, and that they decode again.
 struct FormatTests {
     private static func hex(_ bytes: [UInt8]) -> String {
         bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()

@@ -26,7 +26,7 @@ enum ContentRules {
         }
     }
 
-    /// A file or folder path in backquotes, such as `Docs/DECISIONS.md`, must exist.
+    /// A file or folder path in backquotes, such as `Docs/Internals/DECISIONS.md`, must exist.
     static let paths = Rule(name: "pages name files that exist") { repository in
         var known = Set(repository.files.map(\.path))
         for file in repository.files {
@@ -43,7 +43,7 @@ enum ContentRules {
         }
     }
 
-    static let mapPage = "Docs/ARCHITECTURE.md"
+    static let mapPage = "Docs/Internals/ARCHITECTURE.md"
 
     /// A type name in backquotes on the architecture page, such as `AdminGateway` or
     /// `Worker+Drain`, must be the name of a file, a folder or a module. The same applies to a name

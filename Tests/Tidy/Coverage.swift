@@ -1,9 +1,9 @@
 /// Finds which requirements have a test, from the tags in test titles.
 ///
 /// A tag is a bracketed ID in a string literal of a test: `[MQTT-3.1.2-3]` for a statement of MQTT
-/// 5.0, `[v3 MQTT-3.1.2-3]` for 3.1.1, `[refusal C05]` for a row of Docs/REFUSALS.md. One pair of
-/// brackets may hold several IDs of the same kind: `[MQTT-4.3.3-8, MQTT-4.3.3-11]`, `[refusal P01,
-/// P02]`.
+/// 5.0, `[v3 MQTT-3.1.2-3]` for 3.1.1, `[refusal C05]` for a row of Docs/Reference/REFUSALS.md. One
+/// pair of brackets may hold several IDs of the same kind: `[MQTT-4.3.3-8, MQTT-4.3.3-11]`,
+/// `[refusal P01, P02]`.
 struct Coverage: Sendable {
     /// The source location of a tag.
     struct Location: Sendable, CustomStringConvertible {

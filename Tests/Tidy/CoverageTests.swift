@@ -35,7 +35,8 @@ struct CoverageTests {
     func namedStatementsExist() throws {
         let known = Set(try statements().rows.map(\.number))
         let files = RepositoryReader.current.files.filter {
-            $0.isInSources || ($0.path.hasPrefix("Docs/") && $0.path != "Docs/CONFORMANCE.md")
+            $0.isInSources
+                || ($0.path.hasPrefix("Docs/") && $0.path != "Docs/Internals/CONFORMANCE.md")
         }
         for file in files {
             for (index, line) in file.lines.enumerated() {
@@ -48,7 +49,7 @@ struct CoverageTests {
 
     @Test("tests reference only existing refusals, and every refusal has a test")
     func refusalsAreTested() throws {
-        let page = try #require(RepositoryReader.current.file("Docs/REFUSALS.md"))
+        let page = try #require(RepositoryReader.current.file("Docs/Reference/REFUSALS.md"))
         try check("refusals", tag: "refusal", required: RequiredIDs.refusals(in: page))
     }
 
@@ -86,16 +87,16 @@ struct CoverageTests {
         }
     }
 
-    @Test("Docs/CONFORMANCE.md matches the test titles")
+    @Test("Docs/Internals/CONFORMANCE.md matches the test titles")
     func conformancePageIsCurrent() throws {
         let choices = RepositoryReader.root.appendingPathComponent("Tests/Conformance/choices")
         let page =
             try statements().page(Self.coverage) + "\n"
             + String(contentsOf: choices, encoding: .utf8)
-        let url = RepositoryReader.root.appendingPathComponent("Docs/CONFORMANCE.md")
+        let url = RepositoryReader.root.appendingPathComponent("Docs/Internals/CONFORMANCE.md")
         if Self.writesDocs { try Data(page.utf8).write(to: url) }
         let written = try? String(contentsOf: url, encoding: .utf8)
-        #expect(written == page, "Docs/CONFORMANCE.md is out of date: make docs")
+        #expect(written == page, "Docs/Internals/CONFORMANCE.md is out of date: make docs")
     }
 
     /// Checks that the list was read, that tests reference only listed IDs, and that every listed
@@ -165,7 +166,7 @@ struct CoverageRuleTests {
     @Test("required IDs are read from the files that declare them")
     func requiredIDsAreRead() {
         let page = SourceFile(
-            path: "Docs/REFUSALS.md",
+            path: "Docs/Reference/REFUSALS.md",
             text: "| id | what |\n|---|---|\n| C01 | late |\nC02 | |\n| C03 | far (*cluster*) |")
         #expect(RequiredIDs.refusals(in: page) == ["C01"])
         let list = SourceFile(path: "attacks", text: "# 1 | no\n01 | one | two\n02 | a | b")

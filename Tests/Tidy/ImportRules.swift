@@ -76,7 +76,7 @@ enum ImportRules {
         }
         return (
             "\(name) imports \(module), which its row in Layers.rows does not allow",
-            "remove the import, or change both Layers.rows and Docs/ARCHITECTURE.md"
+            "remove the import, or change both Layers.rows and Docs/Internals/ARCHITECTURE.md"
         )
     }
 

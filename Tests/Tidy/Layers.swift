@@ -1,8 +1,8 @@
 /// The table of modules, with each module's layer and allowed imports.
 ///
-/// This is the only table to change when a module is added. `Docs/ARCHITECTURE.md` explains it. One
-/// test checks that modules import only lower layers, and another that `Package.swift` matches the
-/// table.
+/// This is the only table to change when a module is added. `Docs/Internals/ARCHITECTURE.md`
+/// explains it. One test checks that modules import only lower layers, and another that
+/// `Package.swift` matches the table.
 enum Layers {
     /// One module of `Sources`.
     struct Row: Sendable {

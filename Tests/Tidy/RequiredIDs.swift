@@ -1,7 +1,7 @@
 /// Reads the IDs that must have a test from the files that declare them.
 enum RequiredIDs {
-    /// The IDs in the first column of the tables in Docs/REFUSALS.md: a letter and two digits. Rows
-    /// that are marked as not testable on a single node are skipped.
+    /// The IDs in the first column of the tables in Docs/Reference/REFUSALS.md: a letter and two
+    /// digits. Rows that are marked as not testable on a single node are skipped.
     static func refusals(in page: SourceFile) -> [String] {
         page.lines.compactMap { line in
             guard line.hasPrefix("| "), !line.contains("*cluster*"), !line.contains("*storage*")

@@ -253,7 +253,7 @@ struct RuleTests {
             rule: ContentRules.paths, path: "Docs/A.md",
             bad: "see `Tests/Nothing`", good: "see `Tests`, and `Docs/A.md more`"),
         RuleSample(
-            rule: ContentRules.map, path: "Docs/ARCHITECTURE.md",
+            rule: ContentRules.map, path: "Docs/Internals/ARCHITECTURE.md",
             bad: "see `QueryWindow`", good: "see `Docs`, `Base`, `MQTT`, `queryWindow` and `a.b`"),
         RuleSample(
             rule: ContentRules.map, path: "Sources/KV/A.swift",

@@ -78,7 +78,7 @@ struct Statements: Sendable {
 
     var idsThatNeedTests: [String] { rows.filter(\.role.needsTest).map(\.id) }
 
-    /// Generates the page Docs/CONFORMANCE.md.
+    /// Generates the page Docs/Internals/CONFORMANCE.md.
     func page(_ coverage: Coverage) -> String {
         let needed = idsThatNeedTests
         let tested = needed.count - coverage.missing(of: needed).count

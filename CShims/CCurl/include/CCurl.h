@@ -7,7 +7,7 @@
 #include <curl/curl.h>
 
 #if !CURL_AT_LEAST_VERSION(7, 87, 0)
-#error "Apus needs libcurl 7.87 or newer; see Docs/DEPLOYMENT.md"
+#error "Apus needs libcurl 7.87 or newer; see Docs/Start/INSTALL.md"
 #endif
 
 typedef size_t (*apus_curl_receiver)(char *bytes, size_t size, size_t count, void *context);

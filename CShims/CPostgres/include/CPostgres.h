@@ -11,7 +11,7 @@
 #endif
 
 #ifndef LIBPQ_HAS_PIPELINING
-#error "Apus needs libpq 14 or newer; see Docs/DEPLOYMENT.md"
+#error "Apus needs libpq 14 or newer; see Docs/Start/INSTALL.md"
 #endif
 
 #define APUS_POSTGRES_FUNCTIONS(F) \

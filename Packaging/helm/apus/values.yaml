@@ -1,4 +1,4 @@
-# Docs/DEPLOYMENT.md describes installing, scaling and replacing a volume.
+# Docs/Run/CONTAINERS.md describes installing, scaling and replacing a volume.
 
 # 3 or more nodes form a cluster. 1 is a single node for trials, which cannot be scaled up.
 # Before you lower the number, let the last pods leave the cluster.
@@ -12,7 +12,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Any option of Docs/CONFIGURATION.md. A change restarts the pods one at a time.
+# Any option of Docs/Reference/CONFIGURATION.md. A change restarts the pods one at a time.
 # The chart sets dataDirectory, cluster.nodes, cluster.join, the key files and the listeners
 # tcp, ws, http, kubelet, links and gossip. Add options to a listener as a map, for example
 #   listeners: {tcp: {proxyProtocol: true, trustedNetworks: [10.0.0.0/8]}}

@@ -4,8 +4,8 @@ import PerfReport
 
 /// A workload with published results, identified by its name.
 ///
-/// The workloads of Docs/PERFORMANCE.md have fixed names (`own`). The names that others use are
-/// parsed, so they can contain any numbers. There are two families:
+/// The workloads of Docs/Internals/PERFORMANCE.md have fixed names (`own`). The names that others
+/// use are parsed, so they can contain any numbers. There are two families:
 ///
 /// ```
 ///   mqttbs            conn-tcp-1M-5K                 clients, connections per second

@@ -4,8 +4,8 @@ import Policy
 /// The HTTP API of BifroMQ 2.0 and 4.0, served if `admin.bifromqAPI` is true.
 ///
 /// Parameters are headers, and results are status codes and words such as `NO_MATCH`. Each route
-/// has the role and the scope of its counterpart below `/api/v1`. `Docs/MIGRATING.md` is the
-/// reference; these routes are not in the OpenAPI document.
+/// has the role and the scope of its counterpart below `/api/v1`. `Docs/Reference/BIFROMQ-API.md`
+/// is the reference; these routes are not in the OpenAPI document.
 enum BifroMQAPI {
     typealias Handler = @Sendable (BifroMQRequest) async throws -> APIResponse
 

@@ -2,7 +2,8 @@
 /// applying them, and files. It is also the format number of a data directory.
 ///
 /// A cluster has one active version. No node writes anything of a later one, so that nodes of
-/// different releases can work together. Docs/CONTRIBUTING.md explains how to add a version.
+/// different releases can work together. Docs/Internals/CONTRIBUTING.md explains how to add a
+/// version.
 package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable {
     package let rawValue: UInt8
 

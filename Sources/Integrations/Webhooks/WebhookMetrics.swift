@@ -2,7 +2,7 @@ import Policy
 
 /// The metrics of a node's webhooks. Safe to use from any thread.
 package struct WebhookMetrics: Sendable {
-    /// The rows of Docs/MONITORING.md.
+    /// The rows of Docs/Reference/METRICS.md.
     package static let all = [eventsDelivered, eventsDiscarded, eventsQueued, requestsFailed]
 
     private static let eventsDelivered = ServiceMetric(

@@ -10,7 +10,7 @@ package struct SinkMetrics {
         var messages: [Int] = []
     }
 
-    /// The rows of Docs/MONITORING.md.
+    /// The rows of Docs/Reference/METRICS.md.
     package static let all = gauges + [messages]
 
     private static let labels = ["tenant", "role", "name"]

@@ -4,7 +4,7 @@ import Policy
 import SinkRuntime
 import Testing
 
-/// Generates the reference part of Docs/MONITORING.md, which follows `marker`.
+/// Generates the reference part of Docs/Reference/METRICS.md, which follows `marker`.
 @Suite("The monitoring page")
 struct MonitoringPageTests {
     private static let marker = "<!-- `make docs` generates the rest of this page. -->\n"
@@ -47,10 +47,10 @@ struct MonitoringPageTests {
         return text + table("## Events", ["`event`", "Group", "Logged at level"], events)
     }
 
-    @Test("Docs/MONITORING.md matches the tables of metrics and events")
+    @Test("Docs/Reference/METRICS.md matches the tables of metrics and events")
     func page() throws {
         let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../../Docs/MONITORING.md").standardizedFileURL
+            .appendingPathComponent("../../../Docs/Reference/METRICS.md").standardizedFileURL
         let page = try String(contentsOf: url, encoding: .utf8)
         let end = try #require(page.range(of: Self.marker)).upperBound
         let expected = String(page[..<end]) + Self.reference

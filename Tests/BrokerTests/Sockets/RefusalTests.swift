@@ -5,8 +5,8 @@ import Policy
 import TestKit
 import Testing
 
-/// Tests the rows of Docs/REFUSALS.md that a single node without storage can produce, each with the
-/// settings that trigger it.
+/// Tests the rows of Docs/Reference/REFUSALS.md that a single node without storage can produce,
+/// each with the settings that trigger it.
 @Suite("Refusals", .serialized)
 struct RefusalTests {
     /// A test case together with the tenant settings that it needs.

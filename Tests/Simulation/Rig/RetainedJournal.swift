@@ -13,7 +13,7 @@ package struct RetainedJournal: Sendable {
     package var repeated: Set<String> = []
     /// Whether node clocks are skewed. Ranges may then have different times, so a message that was
     /// just retained can seem too old to have been delivered live (see "Retained messages are
-    /// replayed after SUBACK, by version" in Docs/DECISIONS.md).
+    /// replayed after SUBACK, by version" in Docs/Internals/DECISIONS.md).
     package var areClocksApart = false
     package private(set) var failures: [String] = []
     /// The number of (subscriber, topic) pairs that were checked.

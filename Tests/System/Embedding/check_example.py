@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Builds the example package of Docs/EMBEDDING.md outside the checkout, and checks that it delivers a message.
+"""Builds the example package of Docs/Build/EMBEDDING.md outside the checkout, and checks that it delivers a message.
 
 The package depends on a tagged copy of the last commit by a file URL. It is built with this repository's
 environment switches set, which must have no effect on it.
@@ -27,7 +27,7 @@ def create_package(work):
     subprocess.run(["git", "clone", "--quiet", "--bare", ROOT, repository], check=True)
     # SwiftPM is stricter with a versioned dependency than with a branch.
     subprocess.run(["git", "-C", repository, "tag", "999.0.0", "HEAD"], check=True)
-    manifest, program = re.findall(r"```swift\n(.*?)```", (ROOT / "Docs/EMBEDDING.md").read_text(), re.DOTALL)[:2]
+    manifest, program = re.findall(r"```swift\n(.*?)```", (ROOT / "Docs/Build/EMBEDDING.md").read_text(), re.DOTALL)[:2]
     assert DEPENDENCY in manifest
     (package / "Sources/greeter").mkdir(parents=True)
     (package / "Package.swift").write_text(manifest.replace(DEPENDENCY, f'"file://{repository}", from: "999.0.0"'))

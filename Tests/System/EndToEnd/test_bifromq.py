@@ -1,6 +1,6 @@
 """Calls every endpoint of BifroMQ 2.0 and 4.0, and expects the status codes, headers and words of those releases.
 
-Where Apus differs on purpose, the test expects what Docs/MIGRATING.md says.
+Where Apus differs on purpose, the test expects what Docs/Reference/BIFROMQ-API.md says.
 """
 
 import base64
@@ -408,7 +408,7 @@ class BifroMQTests(harness.ClusterTest):
             self.assertIn(part, line)
 
     def test_manual_lists_every_endpoint_with_its_role(self):
-        rows = (harness.ROOT / "Docs/MIGRATING.md").read_text().splitlines()
+        rows = (harness.ROOT / "Docs/Reference/BIFROMQ-API.md").read_text().splitlines()
         for (method, path), role in (TENANT_ENDPOINTS | CLUSTER_ENDPOINTS).items():
             self.assertTrue(any(f"`{method} {path}`" in row and f"| {role} |" in row for row in rows), (method, path))
 

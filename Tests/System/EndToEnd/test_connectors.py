@@ -1,4 +1,4 @@
-"""Sinks and sources against real destinations, including every definition in Docs/SINKS.md."""
+"""Sinks and sources against real destinations, including every definition in Docs/Build/SINKS.md."""
 
 import contextlib
 import re
@@ -12,7 +12,7 @@ import harness
 from destinations import Kafka, Mosquitto, Port, Postgres, Web, running
 from harness import wait_until
 
-MANUAL = (harness.ROOT / "Docs/SINKS.md").read_text()
+MANUAL = (harness.ROOT / "Docs/Build/SINKS.md").read_text()
 RECIPES = {name: text for text, name in re.findall(r"```yaml\n(name: (\w+)\n.*?)```", MANUAL, re.S)}
 NUMBERS = [str(number) for number in range(30)]
 

@@ -1,4 +1,4 @@
-"""Events on MQTT topics and to webhooks (Docs/EVENTS.md)."""
+"""Events on MQTT topics and to webhooks (Docs/Build/EVENTS.md)."""
 
 import base64
 import hmac

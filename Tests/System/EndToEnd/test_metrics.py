@@ -93,7 +93,7 @@ class MetricsTests(harness.ClusterTest):
         self.addCleanup(self.node.api, "DELETE", "/sinks/any")
         harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
         served = set(re.findall(r"^# TYPE (\w+)", self.node.request("GET", "/metrics").text, re.M))
-        manual = (harness.ROOT / "Docs/MONITORING.md").read_text()
+        manual = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()
         self.assertEqual(served, set(re.findall(r"^\| `(apus_\w+)` \| (?:counter|gauge|histogram) ", manual, re.M)))
 
     def test_totals_count_stored_data_once_and_a_dead_node_shows_as_lag(self):

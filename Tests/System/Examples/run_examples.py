@@ -39,8 +39,8 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 # These pages start from a fresh clone, so they must put `apus` on the PATH themselves.
-FIRST_PAGES = ["README.md", "Docs/GETTING-STARTED.md"]
-PAGES = [*FIRST_PAGES, "Docs/SECURITY.md", "Docs/MIGRATING.md", "Docs/API.md", "Docs/CTL.md", "Docs/TROUBLESHOOTING.md"]
+FIRST_PAGES = ["README.md", "Docs/Start/QUICK-START.md"]
+PAGES = [*FIRST_PAGES, "Docs/Secure/LOGINS.md", "Docs/Build/API.md", "Docs/Run/TROUBLESHOOTING.md"]
 # Any other language is an error, so that a `bash` or untagged block cannot escape the test.
 OTHER_LANGUAGES = {"text", "yaml", "json"}
 EXAMPLE_SECONDS = 60

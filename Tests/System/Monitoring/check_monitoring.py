@@ -108,7 +108,7 @@ class PrometheusTests(harness.ClusterTest):
         page = self.node.request("GET", "/metrics").text
         for name in set(re.findall(r"\bapus_\w+", ALERTS.read_text())):
             self.assertIn(f"# TYPE {name.removesuffix('_bucket').removesuffix('_sum')} ", page)
-        reference = (harness.ROOT / "Docs/MONITORING.md").read_text()
+        reference = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()
         for reasons in re.findall(r'reason=~"([^"]+)"', ALERTS.read_text()):
             for reason in reasons.split("|"):
                 self.assertIn(f"| `{reason}` |", reference)

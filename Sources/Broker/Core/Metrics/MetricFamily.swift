@@ -57,7 +57,7 @@ package struct MetricFamily: Sendable {
             return suffixes.map { family.name + $0 }
         })
 
-    /// Every built-in metric, under the headings of Docs/MONITORING.md.
+    /// Every built-in metric, under the headings of Docs/Reference/METRICS.md.
     package static let sections: [(title: String, families: [MetricFamily])] =
         [("Latency", LatencyID.allCases.map(\.family))]
         + MetricTable.sections.map { ($0.title, $0.rows.map(\.family)) } + [

@@ -172,7 +172,8 @@ extension Worker {
         return aliasTopic.bytes
     }
 
-    /// The reason why a PUBLISH is rejected. The cases correspond to the rows of Docs/REFUSALS.md.
+    /// The reason why a PUBLISH is rejected. The cases correspond to the rows of
+    /// Docs/Reference/REFUSALS.md.
     enum PublishRefusal {
         case topicInvalid
         /// The topic is reserved for the server.

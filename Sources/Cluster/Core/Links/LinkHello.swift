@@ -90,7 +90,7 @@ package enum LinkParse<Value> {
 
 extension LinkParse: Equatable where Value: Equatable {}
 
-/// The versions, sizes and handshake encoding of the link protocol. See Docs/FORMATS.md.
+/// The versions, sizes and handshake encoding of the link protocol. See Docs/Internals/FORMATS.md.
 package enum LinkFormat {
     /// The newest and the oldest protocol version of this release.
     package static let version = numbers(of: .supported).version

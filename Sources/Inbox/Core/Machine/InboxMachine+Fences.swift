@@ -151,7 +151,7 @@ extension InboxMachine {
 }
 
 /// The node and epoch of a transient member of a shared group, parsed from the member's name
-/// (Docs/FORMATS.md, Inbox).
+/// (Docs/Internals/FORMATS.md, Inbox).
 struct InboxMember {
     var node: NodeID
     var epoch: LivenessEpoch

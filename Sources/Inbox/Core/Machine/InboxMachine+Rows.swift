@@ -1,8 +1,8 @@
 import Base
 import KV
 
-/// Writes the rows of a session. `InboxMachine+Load` reads them, and Docs/FORMATS.md describes
-/// their layouts.
+/// Writes the rows of a session. `InboxMachine+Load` reads them, and Docs/Internals/FORMATS.md
+/// describes their layouts.
 extension InboxMachine {
     /// Starts a row's key in the scratch buffer.
     func beginKey(_ index: Int32, _ kind: InboxKeys.RowKind) {

@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// The keys of an inbox range (Docs/FORMATS.md).
+/// The keys of an inbox range (Docs/Internals/FORMATS.md).
 ///
 /// ```
 ///   session rows:  bucket u16 | 1 | tenant string | client id string | kind u8 | suffix

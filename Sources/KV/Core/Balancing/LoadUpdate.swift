@@ -1,6 +1,7 @@
 import Base
 
-/// What balancers tell each other (`loadUpdate`, `loadRelay`). Layout: Docs/FORMATS.md, balancer.
+/// What balancers tell each other (`loadUpdate`, `loadRelay`). Layout: Docs/Internals/FORMATS.md,
+/// balancer.
 ///
 /// ```
 ///   any loop --loadUpdate--> first worker --loadUpdate--> first worker of each other node

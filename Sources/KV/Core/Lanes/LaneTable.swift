@@ -113,7 +113,8 @@ package struct LaneTable: Equatable, Sendable {
 extension LaneTable {
     package static let formatVersion: UInt8 = 1
 
-    /// Layout: Docs/FORMATS.md, lane table. Sorted, so that equal tables have equal bytes.
+    /// Layout: Docs/Internals/FORMATS.md, lane table. Sorted, so that equal tables have equal
+    /// bytes.
     package func encode(into writer: inout ByteWriter) {
         writer.append(Self.formatVersion)
         writer.append(bigEndian: UInt32(floors.count))

@@ -65,7 +65,7 @@ struct HeldLease {
 ///
 /// A command is acknowledged only when each holder has made it visible or its lease has expired. A
 /// client that receives the acknowledgement therefore sees the effect on every node (promise 2 of
-/// Docs/GUARANTEES.md).
+/// Docs/Build/GUARANTEES.md).
 struct GrantedLeases {
     struct Holder {
         /// The expiry time on the leader's clock, including a margin for clock drift.

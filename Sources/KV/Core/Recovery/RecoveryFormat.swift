@@ -1,7 +1,7 @@
 import Base
 import Raft
 
-/// Layout: Docs/FORMATS.md, recovery.
+/// Layout: Docs/Internals/FORMATS.md, recovery.
 extension RecoveryMessage {
     package static let formatVersion: UInt8 = 1
 

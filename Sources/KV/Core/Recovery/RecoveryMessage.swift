@@ -1,7 +1,8 @@
 import Base
 import Raft
 
-/// The messages of a recovery (`MessageKind.recovery`). Layout: Docs/FORMATS.md, recovery.
+/// The messages of a recovery (`MessageKind.recovery`). Layout: Docs/Internals/FORMATS.md,
+/// recovery.
 package enum RecoveryMessage: Equatable, Sendable {
     /// A worker to its cluster loop and back, with a ticket.
     case request(UInt64, RecoveryRequest)

@@ -7,7 +7,8 @@ import Base
 ///
 /// A snapshot's rows are staged separately until they are complete, and then replace the range's
 /// local rows in one step. A replica therefore always has either its old state or the snapshot's,
-/// even after a crash. See "A snapshot replaces a replica atomically" in Docs/DECISIONS.md.
+/// even after a crash. See "A snapshot replaces a replica atomically" in
+/// Docs/Internals/DECISIONS.md.
 package final class SnapshotStage {
     private let store: any StateStore
     /// Keyed by transfer number.

@@ -53,7 +53,7 @@ package struct StateRepair: Sendable {
     }
 
     private static let remedy =
-        "other nodes cannot rebuild this data, so restore a backup (see Docs/OPERATIONS.md)"
+        "other nodes cannot rebuild this data, so restore a backup (see Docs/Run/BACKUP.md)"
 
     /// Whether other nodes can be expected to rebuild every replica. The stored members may be
     /// outdated or unreadable. A wrong guess destroys nothing: the files are kept, and a replica is

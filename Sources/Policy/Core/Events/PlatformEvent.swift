@@ -23,7 +23,8 @@ package enum PlatformEventType: String, CaseIterable, Sendable {
     }
 }
 
-/// An event for the applications that use the broker, as documented in Docs/EVENTS.md.
+/// An event for the applications that use the broker, as documented in
+/// Docs/Reference/EVENT-TYPES.md.
 ///
 /// An `Event` describes the broker's work to its operator and may be folded into a summary. A
 /// platform event has a small, stable schema, and only drops are aggregated.

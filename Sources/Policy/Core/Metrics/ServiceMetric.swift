@@ -18,7 +18,7 @@ package struct ServiceMetric: Equatable, Sendable {
     package let kind: Kind
     /// The names of the labels.
     package let labels: [String]
-    /// One line for `/metrics` and Docs/MONITORING.md.
+    /// One line for `/metrics` and Docs/Reference/METRICS.md.
     package let help: String
     /// Nil if the metric appears only in `/metrics` of its own node.
     package let slot: Slot?

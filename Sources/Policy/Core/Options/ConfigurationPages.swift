@@ -139,7 +139,7 @@ package enum ConfigurationPages {
         """
         ## Rule and ban files
 
-        [SECURITY.md](SECURITY.md) describes both formats. An `authorisation.file`:
+        [File formats](FILES.md) describes both formats. An `authorisation.file`:
 
         ```
         \(ConfigurationExamples.rules)

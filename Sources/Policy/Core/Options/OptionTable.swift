@@ -175,7 +175,7 @@ package enum OptionTable {
         .choice(
             "tenancy.fromCertificate", \.tenancy.fromCertificate, .reload,
             "The field of the client certificate that names the tenant. A login is refused if "
-                + "the field is missing or unusable; see Docs/SECURITY.md."),
+                + "the field is missing or unusable; see Docs/Secure/TENANTS.md."),
         OptionRow(
             name: "tenancy.map", valid: "a mapping of values to tenants, or a list of VALUE=TENANT",
             change: .reload,
@@ -249,7 +249,7 @@ package enum OptionTable {
         .flag(
             "admin.bifromqAPI", \.admin.servesBifroMQ, .restart,
             "Also serve the HTTP API of BifroMQ 2.0 and 4.0, on the same listeners and with the "
-                + "same keys. See Docs/MIGRATING.md."),
+                + "same keys. See Docs/Reference/BIFROMQ-API.md."),
         .duration(
             "sysTopicsInterval", \.sysTopicsInterval, .zero...(.seconds(86_400)), .reload,
             "How often the $SYS topics are published. 0 disables them."),

@@ -8,7 +8,7 @@ let apusSettingRows: [SettingRow] = [
             + "harms no other subscriber. `backpressure` always slows them while the subscriber "
             + "is connected, and refuses messages (0x97) for the full queue of an offline "
             + "subscriber. `hold` also makes MQTT 3.x publishers wait for such a queue. "
-            + "See Docs/GUARANTEES.md."),
+            + "See Docs/Build/GUARANTEES.md."),
     SettingRow(
         152, "SlowConsumerBudgetSeconds",
         .number(\.slowConsumerBudgetSeconds, 0...300, unlimited: nil),
@@ -169,7 +169,7 @@ let apusSettingRows: [SettingRow] = [
         180, "TotalStoredRecordBytes", .number(\.totalStoredRecordBytes, 0...Int.max, unlimited: 0),
         .bytes, .nextPacket,
         "Maximum memory of the tenant's stored users, rules, bans and API keys. The API refuses "
-            + "more with status 429. See Docs/TENANTS.md."),
+            + "more with status 429. See Docs/Reference/LIMITS.md."),
     SettingRow(
         130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
         .none, .nextPacket,
@@ -185,7 +185,7 @@ let apusSettingRows: [SettingRow] = [
         160, "EventTopicsEnabled", .flag(\.eventTopicsEnabled),
         .none, .nextPacket,
         "Publish the tenant's events, such as connections and disconnections, below "
-            + "`$SYS/events/`. See Docs/EVENTS.md."),
+            + "`$SYS/events/`. See Docs/Build/EVENTS.md."),
     SettingRow(
         141, "WriteTimeoutSeconds", .number(\.writeTimeoutSeconds, 1...86_400, unlimited: 0),
         .seconds, .nextPacket,
