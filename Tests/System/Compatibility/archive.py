@@ -6,28 +6,20 @@ The content is what released.py describes. Half of it is written before an order
 
 import argparse
 import contextlib
-import json
 import subprocess
 import sys
 import tarfile
 import tempfile
-import urllib.request
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 import content  # noqa: E402
-from broker import HTTP, Cluster, wait_until  # noqa: E402
+import format3  # noqa: E402
+from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 DEVICES = range(20)
-
-
-def change(node, method, path, body):
-    request = urllib.request.Request(
-        f"http://{node.listeners['http']}/api/v1{path}", json.dumps(body).encode(),
-        {"Content-Type": "application/json"}, method=method)
-    HTTP.open(request, timeout=60).close()
 
 
 def create_sessions(node):
@@ -45,13 +37,14 @@ def create_sessions(node):
 
 def configure(node):
     tenant = content.CONFIGURED_TENANT
-    change(node, "PUT", f"/tenants/{tenant}", {"settings": {"MaximumQoS": 1}})
-    change(node, "PUT", f"/users/ann?tenant={tenant}", {"password": "only for this test"})
-    change(node, "PUT", f"/rules?tenant={tenant}", {"text": "default deny\nallow publish open\n"})
-    change(node, "POST", "/bans", {"client": "stolen", "tenant": tenant})
+    node.change("PUT", f"/tenants/{tenant}", {"settings": {"MaximumQoS": 1}})
+    node.change("PUT", f"/users/ann?tenant={tenant}", {"password": "only for this test"})
+    node.change("PUT", f"/rules?tenant={tenant}", {"text": "default deny\nallow publish open\n"})
+    node.change("POST", "/bans", {"client": "stolen", "tenant": tenant})
 
 
 def publish(node, numbers):
+    format3.publish(node, numbers)
     for tenant, user in content.USERS.items():
         client = Client(node, "writer", user, is_persistent=False)
         for number in numbers:
@@ -66,6 +59,7 @@ def fill(cluster):
     cluster.start()
     node = cluster.nodes[0]
     create_sessions(node)
+    format3.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()
@@ -73,7 +67,7 @@ def fill(cluster):
         one.process.wait()
     cluster.start()
     count = len(node.json("/api/v1/cluster/ranges?store=inbox")["ranges"])
-    change(node, "POST", "/cluster/presplit", {"store": "inbox", "count": count + 1})
+    node.change("POST", "/cluster/presplit", {"store": "inbox", "count": count + 1})
     publish(node, range(25, 50))
     configure(node)
     cluster.kill()

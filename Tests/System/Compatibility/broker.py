@@ -69,6 +69,13 @@ class Node:
     def json(self, path):
         return json.loads(self.get(path))
 
+    def change(self, method, path, body=None):
+        request = urllib.request.Request(
+            f"http://{self.listeners['http']}/api/v1{path}", body and json.dumps(body).encode(),
+            {"Content-Type": "application/json"}, method=method)
+        with HTTP.open(request, timeout=2 * PATIENCE_SECONDS) as response:
+            return response.read()
+
     def metric(self, name):
         return next(int(line.split()[1]) for line in self.get("/metrics").splitlines() if line.startswith(name + " "))
 

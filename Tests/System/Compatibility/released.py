@@ -15,6 +15,7 @@ The folders differ as follows:
   allow only `devices/%u/#`, and a ban of the client `pump-7`. backup.tar.xz is a backup of the three nodes.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
+- From format-3 (0.5.0) on, the data also has what format3.py describes.
 
 No message is in flight. expected.json is what the release itself reads from its data.
 
@@ -39,6 +40,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import content  # noqa: E402
+import format3  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
 
@@ -87,17 +89,23 @@ def steps(cluster, release):
     cluster.start()
     yield from inspect(nodes, "restarted", release)
     yield "drained", content.drain(nodes)
+    if format3.is_in(release):
+        yield "sink", format3.drain(nodes[0])
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")
 
 
-def access_steps(cluster):
+def has_logins(release):
+    return release == PLANT_RELEASE or format3.is_in(release)
+
+
+def access_steps(cluster, release):
     """Restarts the nodes so that they use the stored users, and yields what clients may do on each."""
     cluster.kill()
     for node in cluster.nodes:
         node.options["authentication.order"] = "store"
     cluster.start()
     for node in cluster.nodes:
-        yield "access", content.try_access(node)
+        yield "access", (format3 if format3.is_in(release) else content).try_access(node)
 
 
 def inspect(nodes, step, release):
@@ -138,9 +146,9 @@ def check(cluster, release, name, expected):
     # The later lists have fields of the tenant `plant`, which only one release's data has.
     lists = sorted(INTERFACES.glob("*.json")) if release == PLANT_RELEASE else [INTERFACES / "5f030c5.json"]
     check_interface(cluster.nodes[0], name, lists)
-    if release == PLANT_RELEASE:
-        compare(access_steps(cluster), name, expected)
-        print(f"{name}: the stored user, rules and ban apply")
+    if has_logins(release):
+        compare(access_steps(cluster, release), name, expected)
+        print(f"{name}: clients have the same access")
     for node in cluster.nodes:
         if (actual := (node.data / "format").read_text()) != wanted:
             raise Failure(f"{name}: {node.data.name}/format says {actual!r}, expected {wanted!r}")
@@ -180,7 +188,7 @@ def check_release(release, binary, is_isolated, is_recording):
                 print(f"{name}: skipped: {PORT_IN_USE}")
             elif is_recording:
                 expected[kind] = dict(steps(cluster, release))
-                expected[kind] |= dict(access_steps(cluster)) if release == PLANT_RELEASE else {}
+                expected[kind] |= dict(access_steps(cluster, release)) if has_logins(release) else {}
             else:
                 check(cluster, release, name, expected[kind])
     if is_recording:
