@@ -5,7 +5,7 @@ import Policy
 
 /// The version that a node reports to operators and to other nodes.
 package enum NodeVersion {
-    package static let text = "0.4.0"
+    package static let text = "0.5.0"
 }
 
 /// Why a node did not start.
