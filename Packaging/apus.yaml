@@ -2,7 +2,9 @@
 #
 #   Check this file:  sudo -u apus apus check --config /etc/apus/apus.yaml
 #   Apply it:         sudo systemctl reload apus    (listeners and cluster need a restart)
-#   All options:      /usr/share/doc/apus/Docs/Reference/CONFIGURATION.md
+#   All options:      man apus.yaml
+#   The manual:       /usr/share/doc/apus/Docs/README.md
+#   Web console:      http://127.0.0.1:8091/        (the key is in /etc/apus/admin.key)
 #
 # The user apus must be able to read every file that is named here.
 
@@ -14,9 +16,9 @@ listeners:
   tcp: 127.0.0.1:1883
   # MQTT over WebSocket.
   ws: 127.0.0.1:8083
-  # Health checks, metrics and the HTTP API.
+  # The web console, `apus ctl`, the HTTP API, health checks and metrics.
   http: 127.0.0.1:8091
-  # MQTT over TLS.
+  # MQTT over TLS. The certificate must name the host or IP address that clients connect to.
   #tls:
   #  address: ":8883"
   #  certificates: [/etc/apus/server.crt]
@@ -25,25 +27,26 @@ listeners:
   #links: ":7947"
   #gossip: ":7946"
 
-# Require passwords. Add a user with: sudo apus passwd /etc/apus/passwords NAME
+# Require passwords. Add a user with: sudo apus ctl users set NAME
+# The file is for users that you bring from another broker, and may stay empty.
 #authentication:
-#  order: [password]
+#  order: [store, password]
 #  passwordFile: /etc/apus/passwords
 
-# Limit the topics that each user may use. Without rules, all topics are allowed.
-#authorisation:
-#  file: /etc/apus/rules
+# Without access rules, every user may use all topics of its tenant.
+# Write rules in the web console, or store a file with: sudo apus ctl rules import FILE
 
 # Keys for the HTTP API, which would otherwise trust every user and proxy on this machine.
 # The first key is in /etc/apus/admin.key, where `sudo apus ctl` finds it.
-# Add a key with: sudo apus apikey /etc/apus/api-keys NAME
+# Add a key with: sudo apus ctl keys create NAME --role viewer
 admin:
   apiKeyFile: /etc/apus/api-keys
 
-# Form a cluster. The initial members need the same list, the same key file and an empty data
-# directory. /usr/share/doc/apus/Docs/Run/CLUSTER.md has the steps.
+# Grow into a cluster. Every node needs the listeners links and gossip, and the same key file. The
+# first node keeps its data and has no `join`; the others join it with empty data directories.
+# See "From one node to three" in /usr/share/doc/apus/Docs/Run/CLUSTER.md.
 #cluster:
-#  nodes: [10.0.0.1:7947, 10.0.0.2:7947, 10.0.0.3:7947]
+#  join: [10.0.0.1:7947]
 #  keyFile: /etc/apus/cluster.key
 
 log:

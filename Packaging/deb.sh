@@ -40,7 +40,7 @@ apus ($version) unstable; urgency=medium
 
  -- $maintainer  $(date -u -R -d "@$now")
 END
-gzip -9n "$share/doc/apus/changelog" "$share"/man/man1/*
+gzip -9n "$share/doc/apus/changelog" "$share"/man/man?/*
 
 # dpkg-shlibdeps works only in a source package. It derives versions from symbols, which show neither
 # the options of libcurl that Apus sets nor the packed relocations that need glibc 2.36.

@@ -1,9 +1,23 @@
 #!/usr/bin/env bash
 # Installs Apus below $DESTDIR$PREFIX (default: /usr/local), or removes it from there.
-#
-#   install.sh [TREE]        TREE is by default the unpacked tarball that holds this script
-#   install.sh --uninstall   removes the installed files, and no data or configuration
 set -euo pipefail
+
+usage() {
+    cat <<'END'
+Usage: install.sh [TREE]        installs Apus; TREE is by default the folder of this script
+       install.sh --uninstall   removes the installed files, and no data or configuration
+
+The files go below /usr/local. PREFIX=DIR chooses another place, and DESTDIR=DIR a staging root:
+       PREFIX=$HOME/.local ./install.sh
+END
+}
+
+case $#:${1:-} in
+*:-h | *:--help) usage; exit ;;
+0: | 1:--uninstall | 1:[!-]*) ;;
+*) echo "unexpected arguments: $*" >&2; usage >&2; exit 64 ;;
+esac
+
 umask 022
 prefix=${PREFIX:-/usr/local}
 # Some shells pass PREFIX=~/.local to make with the tilde.

@@ -18,7 +18,7 @@ apus_bytes_max=45000000
 stage=$target.new
 rm -rf "$stage"
 share=$stage/share
-mkdir -p "$stage/bin" "$share"/{man/man1,bash-completion/completions,zsh/site-functions} \
+mkdir -p "$stage/bin" "$share"/{man/man{1,5},bash-completion/completions,zsh/site-functions} \
     "$share"/{fish/vendor_completions.d,doc/apus/examples}
 
 for name in apus apus-perf; do
@@ -40,8 +40,11 @@ for name in apus apus-perf; do
     "$program" --generate-completion-script zsh >"$share/zsh/site-functions/_$name"
     "$program" --generate-completion-script fish >"$share/fish/vendor_completions.d/$name.fish"
 done
-# Completions are sourced, not executed.
-sed -i '1{/^#!/d}' "$share"/bash-completion/completions/*
+"$repository/Packaging/man_pages.py" --configuration "${version%% *}" "$share/man/man5" \
+    <"$repository/Docs/Reference/CONFIGURATION.md"
+# Completions are sourced, not executed. Where they offer nothing, as after `--set NAME=`, bash
+# completes file names.
+sed -i -e '1{/^#!/d}' -e 's/^complete /&-o default /' "$share"/bash-completion/completions/*
 
 install -m 644 "$repository"/LICENSE "$share/doc/apus"
 "$repository/Packaging/copy-manual.sh" "$share/doc/apus"

@@ -50,6 +50,7 @@ cat >"$tree/README" <<END
 Apus $version
 
 Run it from this directory:   bin/apus serve
+Open the web console:         http://127.0.0.1:8091/
 Install it in /usr/local:     sudo ./install.sh      (PREFIX=DIR chooses another place)
 Remove it again:              sudo ./install.sh --uninstall
 

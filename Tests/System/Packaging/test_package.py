@@ -46,6 +46,7 @@ class PackageTest(unittest.TestCase):
         installed = root.shell("apt-get update; apt-get install -y --no-install-recommends /apus.deb")
         key = (etc / "admin.key").read_text().strip()
         self.assertIn("/etc/apus/admin.key", installed.stdout)
+        self.assertIn("web console on http://", installed.stdout)
         self.assertNotIn(key, installed.stdout + installed.stderr)
         self.assertEqual(root.shell("stat -c '%U %a' /etc/apus/admin.key").stdout, "root 600\n")
         self.assertTrue((root.path / "etc/systemd/system/multi-user.target.wants/apus.service").is_symlink())
@@ -61,7 +62,8 @@ class PackageTest(unittest.TestCase):
         self.assertIn("4", self.unit("RestartPreventExitStatus")[0].split())
 
         # Enable passwords as the comments in the configuration say.
-        root.shell("echo secret | apus passwd /etc/apus/passwords alice")
+        node.execute("env", f"APUSCTL_API_KEY={key}", "apus", "ctl", "users", "set", "alice", input="secret\n")
+        root.shell("echo secret | apus passwd /etc/apus/passwords bob")
         edited = re.sub(r"(?m)^#(authentication:|  order:|  passwordFile:)", r"\1", (etc / "apus.yaml").read_text())
         (etc / "apus.yaml").write_text(edited)
         for command in self.unit("ExecReload"):
@@ -69,6 +71,7 @@ class PackageTest(unittest.TestCase):
         self.expect_notification("RELOADING=1")
         self.expect_notification("READY=1")
         self.assertNotEqual(node.execute("mosquitto_pub", "-t", "a", "-n", check=False).returncode, 0)
+        node.execute("mosquitto_pub", "-u", "bob", "-P", "secret", "-t", "a", "-n")
         self.expect_notification("WATCHDOG=1")
         login = ["-u", "alice", "-P", "secret", "-q", "1"]
         node.execute("mosquitto_sub", *login, "-i", "meter", "-c", "-t", "a", "-E")

@@ -66,11 +66,26 @@ class TarballTest(unittest.TestCase):
         installed = [str(path.relative_to(target)) for path in target.rglob("*") if path.is_file()]
         self.assertCountEqual(installed, shipped + ["share/apus/installed-files"])
 
+    def test_install_prints_its_usage_and_installs_nothing_for_other_options(self):
+        target = new_directory()
+        for option, code in [("--help", 0), ("--prefix=/opt", 64)]:
+            done = run(REPOSITORY / "Packaging/install.sh", option, check=False,
+                       env=os.environ | {"DESTDIR": str(target)})
+            self.assertEqual((done.returncode, list(target.iterdir())), (code, []))
+            self.assertIn("PREFIX=DIR", done.stdout + done.stderr)
+
+    def test_installed_manual_has_no_pages_about_the_source(self):
+        manual = STAGE / "share/doc/apus"
+        names = ["README.md", "Docs/Internals", "Docs/README.md"]
+        self.assertEqual([name for name in names if (manual / name).exists()], ["Docs/README.md"])
+
     def test_manual_pages_render_without_warnings_and_list_the_options(self):
         pages = {path.stem: run("man", "--warnings", "--local-file", path, env=os.environ | {"LC_ALL": "C.UTF-8"})
-                 for path in (STAGE / "share/man/man1").iterdir()}
+                 for path in STAGE.glob("share/man/man?/*")}
         self.assertEqual({name: page.stderr for name, page in pages.items() if page.stderr}, {})
         self.assertIn("--print-config", pages["apus-serve"].stdout)
+        self.assertRegex(pages["apus-serve"].stdout, r"(?s)\nFILES\n.*\nENVIRONMENT\n.*\nSIGNALS\n.*\nEXIT STATUS\n")
+        self.assertRegex(pages["apus.yaml"].stdout, r"(?s)dataDirectory\n.*Default: \./data.*MaximumQoS")
         self.assertIn("apus ctl node drain", pages["apus-ctl"].stdout)
         self.assertIn("apus-perf-pair", pages["apus-perf"].stdout)
 
