@@ -203,6 +203,22 @@ import Testing
         }
     }
 
+    @Test func `the verdict states no ratio if the rounds disagree`() {
+        let runs = [110.0, 130].flatMap {
+            [SampleRuns.run("apus", latency: 120), SampleRuns.run("mosquitto", latency: $0)]
+        }
+        #expect(Verdict(runs).text().contains("no clear difference in median latency"))
+    }
+
+    @Test func `the title has the load that all runs share`() {
+        var run = SampleRuns.run("apus", name: "pair")
+        (run.head.qos, run.head.payloadBytes, run.head.publishers) = (1, 64, 1)
+        var other = run
+        other.head.offeredPerSecond = 500
+        #expect(ReportPage(runs: [run]).title == "pair · QoS 1 · 64 B · no limit")
+        #expect(ReportPage(runs: [run, other]).title == "pair · QoS 1 · 64 B")
+    }
+
     @Test func `repetitions are described once, with their individual values`() throws {
         var runs = Self.runs("repeated")
         for index in runs.indices { runs[index].head.broker.pid = Int32(index + 1) }

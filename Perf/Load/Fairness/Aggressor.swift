@@ -37,7 +37,7 @@ final class Aggressor {
         if options.usesIdleScheduling { _ = sched_setscheduler(0, Self.idleScheduling, &priority) }
         defer { _ = sched_setscheduler(0, scheduling, &priority) }
         run = try LoadRun(other.plan(groups.map(\.group)))
-        opening = Opening(run, other)
+        opening = Opening(run, other, needsSubscriptions: false)
         roles = groups.map(\.role)
         size = options.size
         for group in self.groups(.resident, .abandoned, .steadyPublisher, .retainer) {

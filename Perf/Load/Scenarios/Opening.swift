@@ -5,8 +5,11 @@ import Base
 struct Opening {
     let run: LoadRun
     let options: LoadOptions
+    /// Whether a refused subscription ends the run, whose figures would be meaningless.
+    private let needsSubscriptions: Bool
 
-    init(_ run: LoadRun, _ options: LoadOptions) {
+    init(_ run: LoadRun, _ options: LoadOptions, needsSubscriptions: Bool = true) {
+        self.needsSubscriptions = needsSubscriptions
         self.run = run
         self.options = options
     }
@@ -25,10 +28,19 @@ struct Opening {
         let before = run.counters
         let count = UInt64(run.plan.groups[group].count)
         run.open(group, perSecond: options.connectsPerSecond, forgets: forgets)
+        func isRefused() -> Bool {
+            needsSubscriptions && run.counters.subscriptionsRefused > before.subscriptionsRefused
+        }
         run.wait(limit(group)) {
             meanwhile()
             return run.counters.opened >= before.opened + count
-                || run.counters.abandoned > before.abandoned
+                || run.counters.abandoned > before.abandoned || isRefused()
+        }
+        if isRefused() {
+            let reasons = run.failures.map(\.text).joined(separator: "; ")
+            throw ScenarioError(
+                "the broker refused a subscription (\(reasons)); check the user's access rules "
+                    + "and quotas, or choose other topics with --prefix")
         }
         let opened = run.counters.opened - before.opened
         guard opened >= count else {

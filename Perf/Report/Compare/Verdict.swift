@@ -9,6 +9,9 @@ package struct Verdict: Sendable {
         package var text: String
     }
 
+    /// If the rounds disagree, a ratio is stated only below this p-value.
+    private static let significance = 0.05
+
     /// The first entry is the baseline's.
     package let entries: [Entry]
 
@@ -55,7 +58,9 @@ package struct Verdict: Sendable {
             case .p999, .cpuUser, .syscalls, .cores, .memory: nil
             }
         guard let noun, let ratio = row.ratio else { return nil }
-        let doubt = row.above > 0 && row.below > 0 ? " (the rounds disagree)" : ""
-        return "\(NumberText.number(ratio.median)) times the \(noun)\(doubt)"
+        if row.above > 0, row.below > 0, row.chance >= significance {
+            return "no clear difference in \(noun)"
+        }
+        return "\(NumberText.number(ratio.median)) times the \(noun)"
     }
 }

@@ -10,10 +10,20 @@ package struct ReportPage {
 
     package init(runs: [RunRecord], title: String = "", writtenAt: String = "") {
         self.runs = ReportRuns(runs.map { $0.bounded() })
-        let names = Set(runs.map(\.head.name))
-        let own = names.count == 1 ? names.first.map { NumberText.short($0) } ?? "" : ""
-        self.title = [title, own].first { !$0.isEmpty } ?? "Performance report"
+        self.title = title.isEmpty ? Self.title(of: self.runs.entries.map(\.record.head)) : title
         self.writtenAt = writtenAt
+    }
+
+    /// The name and the load, as far as all runs share them.
+    private static func title(of heads: [RunHead]) -> String {
+        func shared(_ trait: RunTrait) -> String? {
+            let texts = Set(heads.map { trait.text($0) ?? "" })
+            return texts.count == 1 ? texts.first { !$0.isEmpty } : nil
+        }
+        guard let name = shared(.name) else { return "Performance report" }
+        let publishes = heads.allSatisfy { ($0.publishers ?? 0) > 0 }
+        let load: [RunTrait] = publishes ? [.qos, .payload, .rate] : []
+        return ([NumberText.short(name)] + load.compactMap(shared)).joined(separator: " · ")
     }
 
     package func html() -> String {

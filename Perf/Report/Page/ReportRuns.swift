@@ -117,7 +117,7 @@ enum RunTrait: CaseIterable, Sendable {
         return parts.contains { Set($0.map { text($0.head) ?? "" }).count > 1 }
     }
 
-    private func text(_ head: RunHead) -> String? {
+    func text(_ head: RunHead) -> String? {
         switch self {
         case .broker: Self.word(head.broker.name)
         case .version: head.broker.version.flatMap(Self.word)
