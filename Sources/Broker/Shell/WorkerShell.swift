@@ -306,7 +306,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         case .reset(let code): .failed("connection error \(code)")
         case .closedByUs: .byUs
         case .inputLimit: .inputLimit
-        case .handshakeFailed(let text): .refused(EventCause(text))
+        case .handshakeFailed(let text): .refused(.handshake(text))
         case .timeout: .failed("timeout")
         }
     }
