@@ -263,12 +263,17 @@ if !coreOnly {
                 "ConfigurationFiles",
             ]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
+        .target(
+            name: "CommandLines",
+            dependencies: [
+                "Base", .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ], path: "Sources/CommandLines", swiftSettings: swiftSettings),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(
             name: "apus",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin", "CommandLines",
                 "ConfigurationFiles", "Integrations", "Sinks", "SinkRuntime", "Connectors",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
@@ -289,7 +294,7 @@ if !coreOnly {
         .executableTarget(
             name: "apus-perf",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport",
+                "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport", "CommandLines",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Perf/apus-perf", swiftSettings: swiftSettings),
     ]

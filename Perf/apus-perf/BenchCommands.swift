@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import PerfLoad
 
 /// Arguments for `pub` and `sub`, as in emqtt_bench. Each runs one side only; the other side is
@@ -21,8 +22,8 @@ struct ClientArguments: ParsableArguments {
 
     @Option(
         name: [.customShort("x"), .customLong("session-expiry")],
-        help: "Session expiry interval in seconds (MQTT 5).")
-    var sessionExpiry: UInt32 = 0
+        help: "Session expiry interval, such as 1h (MQTT 5).")
+    var sessionExpiry = Seconds(0)
 
     @Flag(help: "Uses only the prefix and the client number as the client id.")
     var shortids = false
@@ -31,7 +32,7 @@ struct ClientArguments: ParsableArguments {
         if shortids { group.clientID = TextPattern("\(prefix)%i") }
         group.firstNumber = first
         group.cleanStart = clean != "false"
-        group.sessionExpiry = sessionExpiry
+        group.sessionExpiry = UInt32(clamping: sessionExpiry.count)
     }
 }
 
@@ -47,7 +48,7 @@ struct PublishCommand: ParsableCommand {
         var options = try LoadOptions(connection, common, traffic)
         options.publishers = clients.count
         // As in emqtt_bench, each client sends one message per second by default.
-        let interval = traffic.messageInterval ?? (traffic.rate > 0 ? 0 : 1000)
+        let interval = traffic.messageInterval?.asMillisecondOption ?? (traffic.rate > 0 ? 0 : 1000)
         if interval > 0 { options.perSecond = 1000 / interval * Double(clients.count) }
         var groups = TrafficShape.publish.groups(options)
         groups[0].publishing?.topic = TextPattern(clients.topic)

@@ -21,7 +21,7 @@ struct CompareCommand: ParsableCommand {
             --broker mosquitto --broker apus --broker flashmq=/opt/flashmq -- preset fleet-8k
             """)
 
-    @Argument(help: "JSON file that lists brokers and how to start them.")
+    @Argument(help: "JSON file that lists brokers and how to start them.", completion: .file())
     var file: String?
 
     @Option(
@@ -53,10 +53,10 @@ struct CompareCommand: ParsableCommand {
     @Flag(help: "Shows the progress output of each run.")
     var progress = false
 
-    @Option(help: "File to which the runs are appended as JSON lines.")
+    @Option(help: "File to which the runs are appended as JSON lines.", completion: .file())
     var json: String?
 
-    @Option(help: "File to which an HTML report is written.")
+    @Option(help: "File to which an HTML report is written.", completion: .file())
     var html: String?
 
     @Argument(parsing: .postTerminator, help: "The apus-perf command to run, after --.")

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import PerfLoad
 
 /// The commands in this file combine other scenarios: a mixed workload, a published workload, and a
@@ -32,7 +33,7 @@ struct PresetCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Argument(help: "Name of the preset.") var preset: String
+    @Argument(help: "Name of the preset.", completion: .list(Preset.known)) var preset: String
     @Option(help: "Factor by which client counts and rates are multiplied.") var scale = 1.0
 
     func run() throws {
@@ -55,7 +56,7 @@ struct AutoRateCommand: ParsableCommand {
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
     @Argument(help: "Workload: pair, fan-in, fan-out or shared.") var shape: TrafficShape
-    @Option(help: "Latency limit in milliseconds.") var latency = 5.0
+    @Option(help: "Latency limit in milliseconds.") var latency = Seconds(0.005)
     @Option(help: "Percentile to which the latency limit applies.") var percentile = 99.0
     @Option(help: "First rate to try, in messages per second.") var start = 1000.0
     @Option(help: "Highest rate to try, in messages per second.") var maximum = 10_000_000.0
@@ -64,6 +65,7 @@ struct AutoRateCommand: ParsableCommand {
         var options = try LoadOptions(connection, common, traffic)
         options.lag = 0
         let observer = try Observers(common)
+        let latency = latency.asMillisecondOption
         var search = RateSearch(
             start: start, rateMax: maximum, latencyMax: .microseconds(Int64(latency * 1000)),
             percentile: percentile)

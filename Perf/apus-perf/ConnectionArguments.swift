@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import EventLoops
 import MQTT
 import PerfLoad
@@ -22,8 +23,8 @@ struct ConnectionArguments: ParsableArguments {
     @Option(name: [.customShort("P"), .long], help: "Password.")
     var password: String?
 
-    @Option(name: [.short, .customLong("keepalive")], help: "Keep alive in seconds.")
-    var keepAlive: UInt16 = 300
+    @Option(name: [.short, .customLong("keepalive")], help: "Keep alive, such as 60s.")
+    var keepAlive = Seconds(300)
 
     @Option(
         name: [.customShort("R"), .customLong("connrate")],
@@ -32,7 +33,7 @@ struct ConnectionArguments: ParsableArguments {
 
     @Option(
         name: [.short, .long], help: "Milliseconds between two connections, instead of -R.")
-    var interval: Double?
+    var interval: Seconds?
 
     @Option(help: "Maximum concurrent connection attempts on each loop.")
     var inFlightConnects = 64
@@ -48,13 +49,18 @@ struct ConnectionArguments: ParsableArguments {
     var usesTLS = false
 
     @Option(
-        name: .customLong("cacertfile"), help: "PEM file of trusted CA certificates.")
+        name: .customLong("cacertfile"), help: "PEM file of trusted CA certificates.",
+        completion: .file())
     var authorities: String?
 
-    @Option(name: .customLong("certfile"), help: "PEM file of the client certificate.")
+    @Option(
+        name: .customLong("certfile"), help: "PEM file of the client certificate.",
+        completion: .file())
     var certificate: String?
 
-    @Option(name: .customLong("keyfile"), help: "PEM file of the client's private key.")
+    @Option(
+        name: .customLong("keyfile"), help: "PEM file of the client's private key.",
+        completion: .file())
     var key: String?
 
     @Option(name: .customLong("server-name"), help: "Name expected in the server's certificate.")
@@ -90,6 +96,9 @@ struct ConnectionArguments: ParsableArguments {
         target.version = version
         target.username = username.map { TextPattern($0) }
         target.password = password
+        guard let keepAlive = UInt16(exactly: keepAlive.count) else {
+            throw ValidationError("--keepalive must be at most 65535s")
+        }
         target.keepAlive = keepAlive
         target.retries = retries
         target.serverName = serverName ?? hosts.first?.name ?? host

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import Foundation
 import PerfLoad
 import PerfReport
@@ -32,8 +33,8 @@ struct FairnessCommand: ParsableCommand {
     @Option(help: "Number of pairs of a quiet and a noisy phase.")
     var pairs = 10
 
-    @Option(help: "Duration of each phase in seconds.")
-    var phase = 2.0
+    @Option(help: "Duration of each phase, such as 2s.")
+    var phase = Seconds(2)
 
     @Option(help: "The aggressor's rate in messages per second.")
     var noisyRate: Double?
@@ -59,7 +60,7 @@ struct FairnessCommand: ParsableCommand {
         var load = try LoadOptions(connection, common, traffic)
         var options = Fairness.Options(aggressor)
         options.pairs = max(pairs, 1)
-        options.phase = .milliseconds(Int64(max(phase, 0.1) * 1_000))
+        options.phase = max(phase.duration, .milliseconds(100))
         options.victims = traffic.publishers ?? options.victims
         load.publishers = options.victims
         load.pace(traffic, TrafficShape.pair.groups(load))

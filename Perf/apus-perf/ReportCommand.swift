@@ -11,13 +11,14 @@ struct ReportCommand: ParsableCommand {
             self-contained: it needs no network access and no scripts.
             """)
 
-    @Argument(help: "Run files written by --json.")
+    @Argument(help: "Run files written by --json.", completion: .file())
     var files: [String]
 
-    @Option(name: [.short, .long], help: "Output file; - for standard output.")
+    @Option(
+        name: [.short, .long], help: "Output file; - for standard output.", completion: .file())
     var output = "report.html"
 
-    @Option(help: "Report title; defaults to the runs' name if they all have the same one.")
+    @Option(help: "Report title; defaults to the name and load that the runs share.")
     var title: String?
 
     func run() throws {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import EventLoops
 import MQTT
 import PerfLoad
@@ -24,7 +25,9 @@ struct RunArguments: ParsableArguments {
     @Option(help: "Prefix of topics and client ids.")
     var prefix = "apus-perf"
 
-    @Option(help: "File to which the run is appended, with one JSON line per second.")
+    @Option(
+        help: "File to which the run is appended, with one JSON line per second.",
+        completion: .file())
     var json: String?
 
     @Option(help: "The broker's name in reports.")
@@ -57,16 +60,18 @@ struct TrafficArguments: ParsableArguments {
         help: "Subscribers and idle clients use persistent sessions, which are deleted at the end.")
     var persistent = false
 
-    @Option(help: "Seconds in the middle of the run in which persistent subscribers are offline.")
-    var offline = 0.0
+    @Option(help: "Time in the middle of the run in which persistent subscribers are offline.")
+    var offline = Seconds(0)
 
     @Flag(help: "With several hosts, connects subscriber i to the host after that of publisher i.")
     var crossNodes = false
 
-    @Option(name: [.short, .long], help: "QoS of published messages.")
+    @Option(
+        name: [.short, .long], help: "QoS of published messages.",
+        completion: .list(["0", "1", "2"]))
     var qos: UInt8 = 0
 
-    @Option(help: "QoS of subscriptions; defaults to -q.")
+    @Option(help: "QoS of subscriptions; defaults to -q.", completion: .list(["0", "1", "2"]))
     var subQos: UInt8?
 
     @Option(name: [.short, .long], help: "Payload size in bytes, at least 16.")
@@ -89,7 +94,7 @@ struct TrafficArguments: ParsableArguments {
     @Option(
         name: [.customShort("I"), .customLong("interval_of_msg")],
         help: "Milliseconds between two messages of a publisher, instead of --rate.")
-    var messageInterval: Double?
+    var messageInterval: Seconds?
 
     @Option(
         name: [.customShort("L"), .customLong("limit")],
@@ -101,14 +106,14 @@ struct TrafficArguments: ParsableArguments {
         help: "Publishing starts when all clients are ready. Only true is supported.")
     var waits = "true"
 
-    @Option(help: "Seconds of publishing before measuring begins.")
-    var warmup = 2.0
+    @Option(help: "Time of publishing before measuring begins.")
+    var warmup = Seconds(2)
 
-    @Option(help: "Duration of the measurement in seconds.")
-    var duration = 10.0
+    @Option(help: "Duration of the measurement, such as 30s or 5m.")
+    var duration = Seconds(10)
 
-    @Option(help: "Maximum seconds to wait for messages in flight at the end.")
-    var drain = 10.0
+    @Option(help: "Maximum time to wait for messages in flight at the end.")
+    var drain = Seconds(10)
 
     @Flag(help: "Counts the broker's system calls for a second after measuring (needs perf).")
     var syscalls = false
@@ -124,7 +129,7 @@ extension LoadOptions {
     ) throws {
         self.init(target: try connection.target())
         connectsPerSecond =
-            connection.interval.map { $0 > 0 ? 1000 / $0 : 0 }
+            connection.interval.map { $0.value > 0 ? 1000 / $0.asMillisecondOption : 0 }
             ?? connection.connectsPerSecond
         openingMax = max(connection.inFlightConnects, 1)
         brokerPIDs = try (run.pid ?? "").split(separator: ",").map { text in
@@ -152,7 +157,9 @@ extension LoadOptions {
     /// Converts `-I`, the interval of one publisher, to a total rate. The groups provide the number
     /// of publishers.
     mutating func pace(_ traffic: TrafficArguments, _ groups: [ClientGroup]) {
-        guard let interval = traffic.messageInterval, interval > 0 else { return }
+        guard let interval = traffic.messageInterval?.asMillisecondOption, interval > 0 else {
+            return
+        }
         publish(everyMilliseconds: interval, groups)
     }
 
@@ -179,14 +186,13 @@ extension LoadOptions {
             throw ValidationError("-w must be true: publishing always waits for all clients")
         }
         limit = max(traffic.limit, 0)
-        warmUp = .milliseconds(Int(traffic.warmup * 1000))
-        duration = .milliseconds(Int(traffic.duration * 1000))
-        drain = .milliseconds(Int(traffic.drain * 1000))
-        guard traffic.offline == 0 || traffic.offline > 0 && traffic.offline < traffic.duration
-        else {
+        warmUp = traffic.warmup.duration
+        duration = traffic.duration.duration
+        drain = traffic.drain.duration
+        guard traffic.offline.value == 0 || traffic.offline.duration < duration else {
             throw ValidationError("--offline must be between 0 and --duration")
         }
-        offline = .milliseconds(Int(traffic.offline * 1000))
+        offline = traffic.offline.duration
         countsSystemCalls = traffic.syscalls
         comparesPayload = !traffic.skipsPayloadCheck
     }

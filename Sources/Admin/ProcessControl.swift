@@ -24,7 +24,8 @@ package struct ProcessControl: Sendable {
 /// How a request for a reload ended.
 package enum ReloadOutcome: Sendable {
     /// `reloaded` names the parts that took effect. `failures` explains each of the others.
-    case finished(reloaded: [String], failures: [String])
+    /// `warnings` names the changes that a reload cannot apply.
+    case finished(reloaded: [String], failures: [String], warnings: [String] = [])
     /// The node has not started yet.
     case starting
     /// Too many requests are waiting for a reload.

@@ -9,10 +9,11 @@ struct APIKeyCommand: ParsableCommand {
         discussion: """
             The key is printed once, and the file stores only its digest. If the name already \
             exists, its key is replaced and keeps its role and tenant. The file is created if it \
-            does not exist.
+            does not exist. A running node reads it at its next reload; a key from \
+            'apus ctl keys create' works at once, on every node.
             """)
 
-    @Argument(help: "The key file (admin.apiKeyFile).")
+    @Argument(help: "The key file (admin.apiKeyFile).", completion: .file())
     var file: String
 
     @Argument(help: "The key's name: letters, digits, '-', '_' and '.'.")
@@ -21,7 +22,9 @@ struct APIKeyCommand: ParsableCommand {
     @Flag(name: [.long, .customShort("D")], help: "Remove the key.")
     var delete = false
 
-    @Option(help: "The key's role: viewer, operator or admin. A new key is an admin by default.")
+    @Option(
+        help: "The key's role: viewer, operator or admin. A new key is an admin by default.",
+        completion: .roles)
     var role: String?
 
     @Option(help: "Limit the key to this tenant.")
@@ -62,8 +65,7 @@ struct APIKeyCommand: ParsableCommand {
             try EntryLines.edit(before, path: file, name: name, line: delete ? nil : line)
         }
         if delete, !edited.existed { throw ValidationError("\(file) has no key '\(name)'") }
-        try EntryFile.write(edited.bytes, to: file)
-        if !delete { print(key) }
+        try EntryFile.write(edited.bytes, to: file, secret: delete ? nil : key)
     }
 
     private static func hex(_ byte: UInt8) -> String {

@@ -84,14 +84,14 @@ final class AdminControl: Sendable {
     func beginReload() { reloads.withLock { $0 = Reloads(running: $0.waiting) } }
 
     /// Responds to the requests of the current reload. `results` are its events.
-    func endReload(_ results: [NodeEvent]) {
+    func endReload(_ results: [NodeEvent], warnings: [String]) {
         var (reloaded, failures) = ([String](), [String]())
         for case .reloaded(let subject) in results { reloaded.append(subject) }
         for case .reloadFailed(let subject, let reason) in results {
             failures.append("\(subject): \(reason)")
         }
         for completion in reloads.withLock({ exchange(&$0.running, with: []) }) {
-            completion(.finished(reloaded: reloaded, failures: failures))
+            completion(.finished(reloaded: reloaded, failures: failures, warnings: warnings))
         }
     }
 }

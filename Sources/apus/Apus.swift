@@ -1,5 +1,6 @@
 import ArgumentParser
-import Broker
+import Base
+import CommandLines
 import Glibc
 import Integrations
 
@@ -15,9 +16,17 @@ struct Apus: ParsableCommand {
             HealthCommand.self, CtlCommand.self,
         ])
 
+    private static let redirects = [
+        "apus version": "apus --version", "apus ctl nodes": "apus ctl cluster status",
+        "apus ctl cluster nodes": "apus ctl cluster status",
+        "apus ctl node list": "apus ctl cluster status",
+        "apus ctl node status": "apus ctl cluster status",
+        "apus ctl range list": "apus ctl cluster ranges",
+    ]
+
     static func main() {
         HTTPTransport.prepareProcess()
-        main(nil)
+        ForgivingParser(self, redirects: redirects).run(Array(CommandLine.arguments.dropFirst()))
     }
 }
 

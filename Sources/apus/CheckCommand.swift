@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import Base
 import Broker
 import Integrations
 import Policy
@@ -9,6 +10,8 @@ struct CheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
         abstract: "Validate the configuration and the files that it references.")
+
+    private static let installedPath = "/etc/apus/apus.yaml"
 
     @OptionGroup var options: OptionArguments
 
@@ -25,7 +28,16 @@ struct CheckCommand: ParsableCommand {
         for warning in warnings { Terminal.printError("warning: \(warning)") }
         for error in errors { Terminal.printError("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
-        print("The configuration is valid.")
+        print(verdict(hasOverrides: !outcome.origins.isEmpty))
+        if let notice = StartLines.missingHTTP(outcome.configuration) { print("Note: \(notice).") }
+    }
+
+    private func verdict(hasOverrides: Bool) -> String {
+        if let path = options.path { return "The configuration in \(path) is valid." }
+        let subject =
+            hasOverrides ? "the configuration from arguments and variables is" : "the defaults are"
+        let example = FileBytes.exists(Self.installedPath) ? Self.installedPath : "FILE"
+        return "No file was given; \(subject) valid. To check a file, run 'apus check \(example)'."
     }
 
     /// Returns the problems that `apus serve` tolerates but logs as warnings.

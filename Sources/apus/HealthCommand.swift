@@ -1,4 +1,7 @@
 import ArgumentParser
+import Base
+import CommandLines
+import EventLoops
 import FoundationEssentials
 import Integrations
 import Policy
@@ -16,6 +19,7 @@ struct HealthCommand: ParsableCommand {
     /// How much of an unsuccessful response is printed.
     private static let shownBytesMax = 1_024
     private static let responseBytesMax = 1 << 20
+    private static let pause = Duration.milliseconds(100)
 
     @Option(help: "http[s]://HOST:PORT or unix:PATH. (default: $APUSCTL_URL, or \(standardURL))")
     var url: String?
@@ -23,29 +27,41 @@ struct HealthCommand: ParsableCommand {
     @Flag(help: "Check only that the process responds (/healthz instead of /readyz).")
     var live = false
 
-    @Option(help: "Timeout in seconds.")
-    var timeout: UInt16 = 3
+    @Option(help: "Timeout of each request, such as 5s or 500ms.")
+    var timeout = Seconds(3)
+
+    @Flag(help: "Keep trying until the check succeeds, also while nothing listens yet.")
+    var wait = false
+
+    @Option(help: "The time after which --wait gives up, such as 90s or 10m.")
+    var waitTimeout = Seconds(60)
 
     func run() throws {
-        guard timeout > 0 else { throw ValidationError("--timeout must be at least 1") }
+        guard timeout.isValidTimeout else { throw ValidationError(Seconds.timeoutProblem) }
         let node = url ?? ProcessInfo.processInfo.environment["APUSCTL_URL"] ?? Self.standardURL
         guard let address = APIAddress(node) else {
             throw ValidationError("'\(node)' is neither http[s]://HOST:PORT nor unix:PATH")
         }
-        let response: HTTPExchange.Response
-        do {
-            response = try probe(address).get()
-        } catch {
-            Terminal.printError("error: no response from \(node): \(error)")
-            throw ExitCode.failure
-        }
-        guard response.status == 200 else {
-            let text = String(decoding: response.body.prefix(Self.shownBytesMax), as: UTF8.self)
-            Terminal.printError(
-                "error: \(node) responded with \(response.status): \(text.escapedForLog)")
-            throw ExitCode.failure
+        let end = Clocks.boot + waitTimeout.duration
+        while let problem = problem(at: address, named: node) {
+            guard wait, Clocks.boot < end else {
+                Terminal.printError(
+                    "error: " + (wait ? "after \(waitTimeout.text), " : "") + problem)
+                throw ExitCode.failure
+            }
+            ThreadPause.wait(for: Self.pause)
         }
         print(live ? "The node is running." : "The node is ready.")
+    }
+
+    private func problem(at address: APIAddress, named node: String) -> String? {
+        switch probe(address) {
+        case .failure(let error): return "no response from \(node): \(error.explained)"
+        case .success(let response):
+            guard response.status != 200 else { return nil }
+            let text = String(decoding: response.body.prefix(Self.shownBytesMax), as: UTF8.self)
+            return "\(node) responded with \(response.status): \(text.escapedForLog)"
+        }
     }
 
     private func probe(_ address: APIAddress) -> HTTPTransport.Outcome {
@@ -56,6 +72,6 @@ struct HealthCommand: ParsableCommand {
         return HTTPTransport(settings).sendAndWait(
             HTTPExchange(
                 .get, url: address.url + (live ? "/healthz" : "/readyz"),
-                timeout: .seconds(timeout), responseBytesMax: Self.responseBytesMax))
+                timeout: timeout.duration, responseBytesMax: Self.responseBytesMax))
     }
 }

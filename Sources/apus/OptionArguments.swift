@@ -1,28 +1,47 @@
 import ArgumentParser
+import Base
 import ConfigurationFiles
 import FoundationEssentials
 import Policy
 
 /// The command-line arguments that select option sources.
 struct OptionArguments: ParsableArguments {
-    @Option(name: .long, help: "The configuration file (YAML).")
+    @Argument(help: "The same as --config.", completion: .file())
+    var file: String?
+
+    @Option(
+        name: .shortAndLong, help: "The configuration file (YAML). Without it, none is read.",
+        completion: .file())
     var config: String?
 
     @Option(
         name: .long,
-        help: ArgumentHelp("Override one option. May be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Override one option. May be repeated.", valueName: "name=value"),
+        completion: .options)
     var set: [String] = []
 
-    @Option(name: .long, help: "The data directory; the same as --set dataDirectory=DIR.")
+    @Option(
+        name: .long, help: "The data directory; the same as --set dataDirectory=DIR.",
+        completion: .directory)
     var data: String?
+
+    var path: String? { config ?? file }
+
+    func validate() throws {
+        guard let file else { return }
+        if file.contains("="), !FileBytes.exists(file) {
+            throw ValidationError("each NAME=VALUE needs its own --set")
+        }
+        if config != nil { throw ValidationError("give either '\(file)' or --config, not both") }
+    }
 
     /// Loads all sources in order of increasing precedence.
     func load() -> ConfigurationDecoder.Outcome {
         var errors: [OptionError] = []
         var sources: [OptionValue] = []
-        if let config {
+        if let path {
             do throws(OptionError) {
-                sources.append(try ConfigurationFile.load(config))
+                sources.append(try ConfigurationFile.load(path))
             } catch {
                 errors.append(error)
             }

@@ -1,18 +1,20 @@
 import ArgumentParser
 import Base
+import CommandLines
 import Glibc
 import Policy
 
 /// `apus passwd`: adds, updates or removes a user in a password file.
-struct PasswdCommand: ParsableCommand {
+struct PasswdCommand: PasswordCommand {
     static let configuration = CommandConfiguration(
         commandName: "passwd", abstract: "Add, update or remove a user in a password file.",
         discussion: """
             On a terminal, the password is prompted for twice. Otherwise it is the first line of \
-            standard input. The file is created if it does not exist.
+            standard input. The file is created if it does not exist. A running node reads it \
+            at its next reload. Prefer 'apus ctl users set', which works at once, on every node.
             """)
 
-    @Argument(help: "The password file.")
+    @Argument(help: "The password file.", completion: .file())
     var file: String
 
     @Argument(help: "The login name (tenant/user for a user of a tenant).")
@@ -26,7 +28,8 @@ struct PasswdCommand: ParsableCommand {
 
     @Option(
         name: .long,
-        help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).")
+        help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).",
+        completion: .algorithms)
     var algorithm = "scrypt"
 
     func run() throws {
@@ -46,8 +49,7 @@ struct PasswdCommand: ParsableCommand {
         if delete, !edited.existed { throw ValidationError("\(file) has no user '\(user)'") }
         // Do not write a file that a node would reject.
         let table = try EntryFile.attempt { try PasswordTable(edited.bytes, path: file) }
-        try EntryFile.write(edited.bytes, to: file)
-        if let secret { try EntryFile.attempt { try Terminal.write(secret.text.utf8 + [0x0A]) } }
+        try EntryFile.write(edited.bytes, to: file, secret: secret?.text)
         for warning in table.warnings.messages { Terminal.printError("warning: \(warning)") }
     }
 

@@ -108,11 +108,13 @@ final class ServeControl: @unchecked Sendable {
         systemd.reloading()
         defer { systemd.ready() }
         admin.beginReload()
-        admin.endReload(applyConfiguration())
+        var warnings: [String] = []
+        let results = applyConfiguration(warnings: &warnings)
+        admin.endReload(results, warnings: warnings)
     }
 
     /// Returns an event for each part that was reloaded or failed.
-    private func applyConfiguration() -> [NodeEvent] {
+    private func applyConfiguration(warnings: inout [String]) -> [NodeEvent] {
         let outcome = readAgain()
         for warning in outcome.warnings { log.write(.warning, "\(warning)") }
         for error in outcome.errors { log.write(.error, "\(error)") }
@@ -122,16 +124,19 @@ final class ServeControl: @unchecked Sendable {
         let fresh = outcome.configuration
         let results = assembly.reload(fresh, node)
         admin.set(fresh.log)
-        logOptionsNeedingRestart(fresh)
+        if let notice = restartNotice(fresh) {
+            log.write(.notice, notice)
+            warnings.append(notice)
+        }
         configuration.shutdown = fresh.shutdown
         return results
     }
 
-    /// Logs the changed options that take effect only after a restart.
-    private func logOptionsNeedingRestart(_ fresh: Configuration) {
+    /// Names the changed options that take effect only after a restart.
+    private func restartNotice(_ fresh: Configuration) -> String? {
         let names = ConfigurationPages.changes(from: configuration, to: fresh)
             .filter { $0.change == .restart }.map(\.name)
-        guard !names.isEmpty else { return }
-        log.write(.notice, "changes that require a restart: " + names.joined(separator: ", "))
+        guard !names.isEmpty else { return nil }
+        return "changes that require a restart: " + names.joined(separator: ", ")
     }
 }

@@ -28,6 +28,7 @@ enum StartLines {
         for listener in configuration.listeners where listener.kind == .gossip {
             write(log, listener.name, listener.endpoint.description, listener)
         }
+        for line in consoleLines(configuration, report) { log.write(.notice, line) }
         for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
         if configuration.admin.apiKeyFile.isEmpty,
             configuration.listeners.contains(where: { $0.kind == .http })
@@ -44,6 +45,30 @@ enum StartLines {
             directory: configuration.dataDirectory, descriptorLimit: descriptorLimit)
         for finding in Preflight.findings(resources, configuration) {
             log.write(.warning, "preflight: \(finding)")
+        }
+    }
+
+    /// Configuring an MQTT listener turns off the default HTTP listener, which is easy to miss.
+    static func missingHTTP(_ configuration: Configuration) -> String? {
+        guard !configuration.listeners.contains(where: { $0.kind == .http }) else { return nil }
+        return "no HTTP listener, so the web console, 'apus ctl', health checks and metrics are "
+            + "off; to use them, set listeners.http to 127.0.0.1:8091"
+    }
+
+    private static func consoleLines(_ configuration: Configuration, _ report: NodeReport)
+        -> [String]
+    {
+        if let notice = missingHTTP(configuration) { return [notice] }
+        return report.listeners.compactMap { name, address in
+            // A browser can neither open a Unix socket nor send a PROXY header.
+            guard let listener = configuration.listeners.first(where: { $0.name == name }),
+                listener.kind == .http, !listener.proxyProtocol, !address.hasPrefix("unix:"),
+                let colon = address.lastIndex(of: ":")
+            else { return nil }
+            let start = "web console on \(listener.usesTLS ? "https" : "http")://"
+            return ["", "0.0.0.0", "[::]"].contains(address[..<colon])
+                ? "\(start)localhost\(address[colon...])/ and on this host's other addresses"
+                : "\(start)\(address)/"
         }
     }
 

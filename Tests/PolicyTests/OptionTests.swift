@@ -309,13 +309,6 @@ struct OptionTests {
         #expect(ConfigurationPages.changes(from: new, to: new).isEmpty)
     }
 
-    @Test("the example rule and ban files of the reference page can be parsed")
-    func examples() throws {
-        let rules = Array(ConfigurationExamples.rules.utf8)
-        _ = try AccessFileDecoder.decode(rules, path: "rules")
-        _ = try BanFileDecoder.decode(Array(ConfigurationExamples.bans.utf8), path: "bans")
-    }
-
     @Test("Docs/Reference/CONFIGURATION.md matches the page generated from the option tables")
     func reference() throws {
         let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()

@@ -59,12 +59,13 @@ enum Layers {
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles",
                 "Sinks", "SinkRuntime",
             ]),
+        Row(module: "CommandLines", layer: 10, imports: ["Base"]),
         Row(
-            module: "apus", layer: 10,
+            module: "apus", layer: 11,
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
                 "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
-                "Integrations", "Sinks", "SinkRuntime", "Connectors",
+                "Integrations", "Sinks", "SinkRuntime", "Connectors", "CommandLines",
             ]),
     ]
 

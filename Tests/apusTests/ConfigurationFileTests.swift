@@ -1,4 +1,5 @@
 import ConfigurationFiles
+import Foundation
 import Policy
 import Testing
 
@@ -42,12 +43,17 @@ struct ConfigurationFileTests {
         #expect(origins["tenants.acme.MaximumQoS"] == .file(path: "apus.yml", line: 15))
     }
 
-    @Test("the three-node example on the reference page is valid")
+    @Test("the package's configuration is valid with all of its suggestions enabled")
     func example() throws {
-        let value = try ConfigurationFile.parse(ConfigurationExamples.cluster, path: "apus.yml")
-        let outcome = ConfigurationDecoder.decode([value])
+        let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+            .appendingPathComponent("../../Packaging/apus.yaml")
+        let text = try String(contentsOf: url, encoding: .utf8).replacingOccurrences(
+            of: "#((  )?[a-z]\\w*:)", with: "$1", options: .regularExpression)
+        let outcome = ConfigurationDecoder.decode([
+            try ConfigurationFile.parse(text, path: "apus.yaml")
+        ])
         #expect(outcome.errors.isEmpty && outcome.warnings.isEmpty, "\(outcome.errors)")
-        #expect(outcome.configuration.cluster.nodes.count == 3)
+        #expect(outcome.configuration.authentication.order == [.store, .password])
     }
 
     @Test("the printed configuration can be read again and means the same")

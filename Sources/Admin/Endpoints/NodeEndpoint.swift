@@ -44,8 +44,10 @@ enum NodeEndpoint {
         case nil: throw Problem(.unknown)
         case .starting: throw Problem(.starting)
         case .busy: throw .busy
-        case .finished(let reloaded, let failures):
-            guard !failures.isEmpty else { return .json(["reloaded": reloaded]) }
+        case .finished(let reloaded, let failures, let warnings):
+            var body = ["reloaded": reloaded]
+            if !warnings.isEmpty { body["warnings"] = warnings }
+            guard !failures.isEmpty else { return .json(body) }
             let others = reloaded.isEmpty ? "nothing" : reloaded.joined(separator: "; ")
             request.audit.describe("reloaded: \(others)")
             throw Problem(

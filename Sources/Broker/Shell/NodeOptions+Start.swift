@@ -3,11 +3,6 @@ import EventLoops
 import KV
 import Policy
 
-/// The version that a node reports to operators and to other nodes.
-package enum NodeVersion {
-    package static let text = "0.5.0"
-}
-
 /// Why a node did not start.
 package struct NodeStartError: Error, CustomStringConvertible {
     /// True if the configuration or a file that it names is wrong, and false for a problem of the

@@ -16,7 +16,7 @@ struct BackupCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check that a backup is complete and undamaged, and show what it holds.")
 
-        @Argument(help: "The backup.") var directory: String
+        @Argument(help: "The backup.", completion: .directory) var directory: String
         @Flag(help: "Print JSON.") var json = false
 
         func run() throws {

@@ -19,7 +19,7 @@ struct CtlBackupCommand: ParsableCommand {
                 'apus backup verify' and 'apus restore'.
                 """)
 
-        @Argument(help: "A new or empty directory.") var directory: String
+        @Argument(help: "A new or empty directory.", completion: .directory) var directory: String
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {

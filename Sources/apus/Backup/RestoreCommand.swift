@@ -13,8 +13,9 @@ struct RestoreCommand: ParsableCommand {
             nodes with empty directories can join.
             """)
 
-    @Argument(help: "The backup.") var directory: String
-    @Option(help: "The data directory to create. It must be new or empty.") var data: String
+    @Argument(help: "The backup.", completion: .directory) var directory: String
+    @Option(help: "The data directory to create. It must be new or empty.", completion: .directory)
+    var data: String
 
     func run() throws {
         do {

@@ -1,25 +1,26 @@
 import Admin
+import CommandLines
 import Integrations
 
 /// A blocking client of the HTTP API that uses one connection per request.
 ///
-/// A request is bounded by `timeoutSeconds`, from connect to the last byte, and by `bodyBytesMax`.
+/// A request is bounded by `timeout`, from connect to the last byte, and by `bodyBytesMax`.
 /// The client never retries, because not every request is idempotent.
 struct APIClient {
     private static let bodyBytesMax = 64 << 20
 
     let address: APIAddress
     private let key: String?
-    private let timeoutSeconds: Int
+    private let timeout: Seconds
     /// The start of every URL. Its host is the name that the node's certificate must have.
     private let base: String
     private let transport: HTTPTransport
 
     /// `tls` is set if the address is an `https` URL.
-    init(address: APIAddress, key: String?, timeoutSeconds: Int, tls: ClientTLS?) {
+    init(address: APIAddress, key: String?, timeout: Seconds, tls: ClientTLS?) {
         self.address = address
         self.key = key
-        self.timeoutSeconds = timeoutSeconds
+        self.timeout = timeout
         var settings = HTTPTransport.Settings()
         settings.route = address.route
         settings.trust = tls?.trust ?? .system
@@ -38,10 +39,20 @@ struct APIClient {
         _ method: HTTPExchange.Method, _ path: String, body: JSONValue? = nil,
         headers: HTTPExchange.Headers = []
     ) throws(CtlError) -> JSONValue {
+        try exchange(method, path, body: body, headers: headers).json
+    }
+
+    /// Like `send`, and also returns the HTTP status.
+    func exchange(
+        _ method: HTTPExchange.Method, _ path: String, body: JSONValue?,
+        headers: HTTPExchange.Headers = []
+    ) throws(CtlError) -> (json: JSONValue, status: Int) {
         let response = try request(method, path, body, headers)
         let document =
             response.body.isEmpty ? JSONValue.null : try? JSONReader.decode(response.body)
-        if let document, (200..<300).contains(response.status) { return document }
+        if let document, (200..<300).contains(response.status) {
+            return (document, response.status)
+        }
         throw failure(response.status, document)
     }
 
@@ -61,7 +72,7 @@ struct APIClient {
         if let key { headers.append(("Authorization", "Bearer \(key)")) }
         let exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
-            timeout: .seconds(timeoutSeconds), responseBytesMax: Self.bodyBytesMax)
+            timeout: timeout.duration, responseBytesMax: Self.bodyBytesMax)
         return try transport.sendAndWait(exchange).mapError { failure($0, of: method) }.get()
     }
 
@@ -90,17 +101,25 @@ struct APIClient {
             return CtlError(.outcomeUnknown, "no response from \(address): \(reason)\(note)")
         }
         return switch cause {
-        case .nameNotFound, .unreachable, .handshakeFailed: notSent(cause.description)
-        case .connectTimedOut: notSent("timed out after \(timeoutSeconds) s")
+        case .nameNotFound, .unreachable, .handshakeFailed: notSent(cause.explained)
+        case .connectTimedOut: notSent("timed out after \(timeout.text)")
         case .untrustedCertificate(let reason):
             notSent("the node's certificate is expired or not trusted (\(reason)); see --ca-file")
         case .certificateForOtherName:
             notSent("the node's certificate is for another name; see --server-name")
         case .notTLS: notSent("the listener does not use TLS; use http://")
         case .invalid(let reason): CtlError(.usage, reason)
-        case .timedOut: unanswered("timed out after \(timeoutSeconds) s")
+        case .timedOut: unanswered("timed out after \(timeout.text)")
         case .bodyTooLong: unanswered("the response body is too large")
         case .broken(let reason): unanswered(reason)
         }
+    }
+}
+
+extension HTTPFailure {
+    /// The failure of a request to a node, with its likely cause.
+    var explained: String {
+        guard case .unreachable = self else { return description }
+        return "\(self); check that the node is running and has listeners.http, or see --url"
     }
 }

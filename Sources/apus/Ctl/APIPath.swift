@@ -29,6 +29,21 @@ struct APIPath {
 }
 
 extension APIClient {
+    /// Whether the API key is not limited to a tenant. A node would log a request that it refuses.
+    var seesWholeCluster: Bool { (try? send(.get, "whoami")).map { $0["tenant"] == nil } ?? false }
+
+    /// Reads the state before a change, to report whether the change had an effect. Returns nil if
+    /// the node responds with an error. The change must be sent in any case, because the node's
+    /// view may be old.
+    func current(_ path: APIPath) throws(CtlError) -> JSONValue? {
+        do {
+            return try send(.get, path)
+        } catch {
+            guard error.status != nil else { throw error }
+            return nil
+        }
+    }
+
     @discardableResult
     func send(
         _ method: HTTPExchange.Method, _ path: APIPath, body: JSONValue? = nil,

@@ -8,6 +8,17 @@ struct BalancerCommand: ParsableCommand {
         commandName: "balancer", abstract: "Show, pause or resume automatic splits and moves.",
         subcommands: [Status.self, Pause.self, Resume.self])
 
+    private static func setPaused(_ isPaused: Bool, _ client: APIClient) throws(CtlError)
+        -> CtlReport
+    {
+        let before = try client.current(APIPath("cluster", "balancer"))
+        try client.send(isPaused ? .post : .delete, "cluster/balancer/pause")
+        return CtlReport(
+            json: ["isPaused": .flag(isPaused)],
+            text: "The balancer is \(isPaused ? "paused" : "not paused").",
+            isUnchanged: before?["isPaused"]?.flag == isPaused)
+    }
+
     /// `apus ctl balancer status`.
     struct Status: CtlSubcommand {
         static let configuration = CommandConfiguration(
@@ -18,10 +29,11 @@ struct BalancerCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.get, "cluster/balancer")
             let isPaused = response["isPaused"]?.flag == true
-            let loops = try response.items("loops").map {
+            let named = NodeNames(client).apply(to: response)
+            let loops = try named.items("loops").map {
                 ["node", "loop", "utilizationPercent", "rangesLed", "load"].map($0.cell)
             }
-            let decisions = try response.items("decisions").map(Self.row(of:))
+            let decisions = try named.items("decisions").map(Self.row(of:))
             let head = [
                 "TIME", "ACTION", "RANGE", "FROM", "TO", "LOAD", "BYTES", "OUTCOME", "REASON",
             ]
@@ -58,8 +70,7 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.post, "cluster/balancer/pause")
-            return CtlReport(json: ["isPaused": .flag(true)], text: "The balancer is paused.")
+            try BalancerCommand.setPaused(true, client)
         }
     }
 
@@ -70,8 +81,7 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.delete, "cluster/balancer/pause")
-            return CtlReport(json: ["isPaused": .flag(false)], text: "The balancer is not paused.")
+            try BalancerCommand.setPaused(false, client)
         }
     }
 }

@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Base
+import CommandLines
 import Policy
 
 /// `apus ctl bans`: the bans of the replicated configuration.
@@ -55,9 +56,12 @@ struct BansCommand: ParsableCommand {
                 kind.rawValue: .text(name), "durationSeconds": duration?.json,
                 "reason": reason.json,
             ])
-            let ban = try client.send(.post, scope.add(to: APIPath("bans")), body: body)
+            let (ban, status) = try client.exchange(
+                .post, scope.add(to: APIPath("bans")).text, body: body)
             let end = ban["expiresAt"] == nil ? "" : " until " + ban.cell("expiresAt")
-            return CtlReport(json: ban, text: "The \(kind) \(name.printable) is banned\(end).")
+            let note = status == 200 ? " It was already banned; this ban replaces that one." : ""
+            return CtlReport(
+                json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note)
         }
     }
 
@@ -80,7 +84,8 @@ struct BansCommand: ParsableCommand {
     struct Import: CtlSubcommand {
         static let configuration = CommandConfiguration(abstract: "Store the bans of a ban file.")
 
-        @Argument(help: "The ban file, or - for standard input.") var file: String
+        @Argument(help: "The ban file, or - for standard input.", completion: .file()) var file:
+            String
         @OptionGroup var scope: ScopeOption
         @OptionGroup var options: CtlOptions
 

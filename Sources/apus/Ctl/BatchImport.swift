@@ -24,7 +24,9 @@ struct BatchImport {
             }
             totals.add(response)
         }
-        return CtlReport(json: .object(totals.members), text: "Imported \(kind): \(totals.text).")
+        return CtlReport(
+            json: .object(totals.members), text: "Imported \(kind): \(totals.text).",
+            isUnchanged: totals.isUnchanged)
     }
 }
 

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import CommandLines
 
 /// `apus ctl clients`: the sessions of a tenant, on all nodes.
 struct ClientsCommand: ParsableCommand {
@@ -31,7 +32,7 @@ struct ClientsCommand: ParsableCommand {
         @Option(help: "Only sessions that have exactly this topic filter.") var filter: String?
         @Option(help: "Only sessions with a subscription that matches this topic.")
         var topic: String?
-        @OptionGroup var tenant: TenantOption
+        @OptionGroup var tenant: TenantsOption
         @OptionGroup var page: PageOptions
         @OptionGroup var options: CtlOptions
 
@@ -41,13 +42,37 @@ struct ClientsCommand: ParsableCommand {
                 "node": selection.node, "filter": filter, "topic": topic,
                 "online": presence.map { "\($0 == .online)" },
             ])
-            return try page.list(
-                client, tenant.add(to: path),
-                [
-                    "CLIENT": "clientID", "USER": "user", "ONLINE": "online",
-                    "PERSISTENT": "stored", "SUBSCRIPTIONS": "subscriptionCount",
-                    "QUEUED": "queuedMessages", "NODE": "node", "EXPIRES": "expiresAt",
-                ])
+            var report = try fetch(tenant.add(to: path), client)
+            guard !options.json else { return report }
+            let names = client.seesWholeCluster ? NodeNames(client) : NodeNames()
+            let rows = try names.apply(to: report.json).items("items").map { session in
+                let connection = session["connection"] ?? .null
+                return Self.columns.map { session.cell($0.value) }
+                    + ["peer", "connectedAt"].map(connection.cell)
+            }
+            let table =
+                [Self.columns.map(\.key) + ["ADDRESS", "CONNECTED"]]
+                + rows.sorted { $0.lexicographicallyPrecedes($1) }
+            report.text = CtlReport.table(table.map { tenant.allTenants ? $0 : Array($0[1...]) })
+            return report
+        }
+
+        private static var columns: CtlReport.Columns {
+            [
+                "TENANT": "tenant", "CLIENT": "clientID", "USER": "user", "ONLINE": "online",
+                "PERSISTENT": "stored", "SUBSCRIPTIONS": "subscriptionCount",
+                "QUEUED": "queuedMessages", "NODE": "node", "EXPIRES": "expiresAt",
+            ]
+        }
+
+        private func fetch(_ path: APIPath, _ client: APIClient) throws(CtlError) -> CtlReport {
+            do {
+                return try page.list(client, path.with(["details": "true"]), [:])
+            } catch {
+                // A node of an earlier release refuses the parameter.
+                guard error.status == 400 else { throw error }
+                return try page.list(client, path, [:])
+            }
         }
     }
 
@@ -60,21 +85,38 @@ struct ClientsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let found = try client.send(.get, session.path())
+            let response = try find(client)
+            let names = client.seesWholeCluster ? NodeNames(client) : NodeNames()
+            let found = names.apply(to: response)
             let subscriptions = try found.items("subscriptions")
-            let parts = [
-                found.details(without: ["connection", "subscriptions"]),
+            let parts: [String?] = [
+                found.details(without: ["connection", "subscriptions", "will"]),
                 found["connection"]?.details() ?? "Not connected.",
+                found["will"].map { "Will:\n" + $0.details() },
                 subscriptions.isEmpty
                     ? "No subscriptions."
                     : CtlReport.table(subscriptions, ["FILTER": "filter", "QOS": "qos"]),
             ]
-            return CtlReport(json: found, text: parts.joined(separator: "\n\n"))
+            return CtlReport(
+                json: response, text: parts.compactMap { $0 }.joined(separator: "\n\n"))
+        }
+
+        /// Scripts use --json, and must not get the session of a tenant that they did not name.
+        private func find(_ client: APIClient) throws(CtlError) -> JSONValue {
+            do {
+                return try client.send(.get, session.path())
+            } catch {
+                let tenants = session.otherTenants(after: error, client)
+                guard tenants.count == 1, !options.json else { throw error.suggesting(tenants) }
+                Terminal.printError("The client is in tenant \(tenants[0]).")
+                return try client.send(
+                    .get, APIPath("sessions", session.clientID).with(["tenant": tenants[0]]))
+            }
         }
     }
 
     /// `apus ctl clients queue`.
-    struct Queue: CtlSubcommand {
+    struct Queue: SessionSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "List the messages that wait for a client, without removing them.")
 
@@ -89,7 +131,7 @@ struct ClientsCommand: ParsableCommand {
         @OptionGroup var page: PageOptions
         @OptionGroup var options: CtlOptions
 
-        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(client, session.path("queue"), Self.columns)
         }
     }
@@ -122,12 +164,28 @@ struct ClientsCommand: ParsableCommand {
                 "all": all ? .flag(true) : nil, "serverReference": redirect.json,
                 "tenant": tenant.tenant.json,
             ])
-            return try client.repeatUntilComplete("disconnect", body, label: "Disconnected clients")
+            let report = try client.repeatUntilComplete(
+                "disconnect", body, label: "Disconnected clients")
+            try checkAllNamed(disconnected: report.json["count"]?.integer ?? 0)
+            return report
+        }
+
+        private func checkAllNamed(disconnected: Int) throws(CtlError) {
+            let named = Set(clientIDs.map { Array($0.utf8) }).count
+            guard disconnected < named else { return }
+            let subject =
+                named == 1
+                ? "client '\(clientIDs[0])' is" : "\(named - disconnected) of \(named) clients are"
+            let outcome = disconnected == 0 ? "nothing was changed" : "the rest were disconnected"
+            throw CtlError(
+                .refused,
+                "\(subject) not connected in this tenant, and \(outcome); see "
+                    + "'apus ctl clients list --all-tenants'")
         }
     }
 
     /// `apus ctl clients delete`.
-    struct Delete: CtlSubcommand {
+    struct Delete: SessionSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "Disconnect a client, and delete its session with all queued messages.")
 
@@ -135,7 +193,7 @@ struct ClientsCommand: ParsableCommand {
         @Flag(help: "Do not publish the client's will.") var noWill = false
         @OptionGroup var options: CtlOptions
 
-        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(
                 .delete, session.path().with(["discard": "true", "will": "\(!noWill)"]))
             return .done("deleted", "Session \(session.clientID)")
@@ -155,20 +213,10 @@ struct ClientsCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.repeatUntilComplete(
                 "expire/sessions",
-                .fields(["idleSeconds": idle.json, "tenant": tenant.tenant.json]),
+                .fields(["idleSeconds": idle.deletionAge("--idle"), "tenant": tenant.tenant.json]),
                 label: "Deleted sessions")
         }
     }
-}
-
-/// The argument that names a session.
-struct SessionArgument: ParsableArguments {
-    @Argument(help: ArgumentHelp(valueName: "client-id")) var clientID: String
-    @OptionGroup var tenant: TenantOption
-
-    func path() -> APIPath { tenant.add(to: APIPath("sessions", clientID)) }
-
-    func path(_ part: String) -> APIPath { tenant.add(to: APIPath("sessions", clientID, part)) }
 }
 
 extension APIClient {
@@ -187,6 +235,7 @@ extension APIClient {
             count += progress["count"]?.integer ?? 0
             continuation = progress["cursor"].map { [JSONMember("cursor", $0)] } ?? []
         } while !continuation.isEmpty
-        return CtlReport(json: ["count": .integer(count)], text: "\(label): \(count).")
+        return CtlReport(
+            json: ["count": .integer(count)], text: "\(label): \(count).", isUnchanged: count == 0)
     }
 }

@@ -8,7 +8,7 @@ extension ClusterCommand {
             abstract: "Show the number of voters of each store, or change it for one store.",
             discussion: "The number must be odd, and at most the number of running nodes.")
 
-        @Option(help: "inbox, retain, dist or system.")
+        @Option(help: "inbox, retain, dist or system.", completion: .stores)
         var store: String?
 
         @Option(help: "The desired number of voters of each range of --store.")
@@ -20,11 +20,12 @@ extension ClusterCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)
             var stores = try list(client)
+            let isUnchanged = voters != nil && stores.first?["voters"]?.integer == voters
             if let voters {
                 guard let store else { throw CtlError(.usage, "--voters requires --store") }
                 try client.send(
                     .put, "cluster/replicas/" + store, body: ["voters": .integer(voters)])
-                guard waiting.wait else {
+                guard waiting.wait || isUnchanged else {
                     return CtlReport(
                         json: ["store": .text(store), "voters": .integer(voters)],
                         text: "The ranges of \(store) are changing to \(voters) voters; follow "
@@ -40,7 +41,8 @@ extension ClusterCommand {
             let rows = stores.map { ["store", "voters", "ranges", "rangesComplete"].map($0.cell) }
             return CtlReport(
                 json: ["stores": .list(stores)],
-                text: CtlReport.table([["STORE", "VOTERS", "RANGES", "COMPLETE"]] + rows))
+                text: CtlReport.table([["STORE", "VOTERS", "RANGES", "COMPLETE"]] + rows),
+                isUnchanged: isUnchanged)
         }
 
         private func list(_ client: APIClient) throws(CtlError) -> [JSONValue] {

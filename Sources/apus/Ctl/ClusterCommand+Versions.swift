@@ -39,10 +39,12 @@ extension ClusterCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.post, "cluster/finalize")
-            let word = response["previousVersion"] == response["activeVersion"] ? "already" : "now"
+            let isUnchanged = response["previousVersion"] == response["activeVersion"]
+            let word = isUnchanged ? "already" : "now"
             return CtlReport(
                 json: response,
-                text: "The active cluster version is \(word) \(response.cell("activeVersion")).")
+                text: "The active cluster version is \(word) \(response.cell("activeVersion")).",
+                isUnchanged: isUnchanged)
         }
     }
 }

@@ -71,7 +71,7 @@ struct ClusterCommand: ParsableCommand {
         /// The most hexadecimal digits of a boundary in the table. `--json` shows all of them.
         private static let keyDigitsMax = 16
 
-        @Option(help: "List only the ranges of inbox, retain, dist or system.")
+        @Option(help: "List only the ranges of inbox, retain, dist or system.", completion: .stores)
         var store: String?
 
         @OptionGroup var options: CtlOptions
@@ -87,7 +87,8 @@ struct ClusterCommand: ParsableCommand {
             let fields = [
                 "bytes", "keys", "load", "hasMajority", "leader", "homeLoop", "voters", "learners",
             ]
-            let rows: [[String]] = try response.items("ranges").map { range in
+            let named = options.json ? response : NodeNames(client).apply(to: response)
+            let rows: [[String]] = try named.items("ranges").map { range in
                 let keys = ["startKey", "endKey"].map { Self.shortened(range.cell($0)) }
                 return [range.cell("id")] + keys + fields.map(range.cell)
             }

@@ -15,8 +15,14 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
     private static var collection: String { "\(Group.role)s" }
 
-    private static func report(_ status: JSONValue, _ outcome: String) -> CtlReport {
-        CtlReport(json: status, text: "The \(Group.role) \(status.cell("name")) is \(outcome).")
+    private static func setPaused(_ isPaused: Bool, _ name: String, _ api: APIClient)
+        throws(CtlError) -> CtlReport
+    {
+        let before = try api.current(APIPath(collection, name))
+        let status = try api.send(.post, APIPath(collection, name, isPaused ? "pause" : "resume"))
+        return .state(
+            "The \(Group.role) \(status.cell("name"))", is: isPaused ? "paused" : "resumed",
+            already: status.agrees(with: before, in: "revision"), json: status)
     }
 
     struct Import: CtlSubcommand {
@@ -25,7 +31,9 @@ enum ConnectorCommands<Group: ConnectorGroup> {
                 abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.")
         }
 
-        @Argument(help: "A YAML, JSON or mosquitto.conf file, or - for standard input.")
+        @Argument(
+            help: "A YAML, JSON or mosquitto.conf file, or - for standard input.",
+            completion: .file())
         var file: String
         @Option(help: "The name, if the file has none. (default: that of the file)") var name:
             String?
@@ -90,7 +98,7 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            report(try api.send(.post, APIPath(collection, name, "pause")), "paused")
+            try setPaused(true, name, api)
         }
     }
 
@@ -101,7 +109,7 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            report(try api.send(.post, APIPath(collection, name, "resume")), "resumed")
+            try setPaused(false, name, api)
         }
     }
 
@@ -146,7 +154,8 @@ enum ConnectorCommands<Group: ConnectorGroup> {
             }
             let response = try api.send(.delete, path)
             return CtlReport(
-                json: response, text: "Dead letters purged: \(response.cell("purged")).")
+                json: response, text: "Dead letters purged: \(response.cell("purged")).",
+                isUnchanged: response["purged"]?.integer == 0)
         }
 
         private func replayAll(_ api: APIClient) throws(CtlError) -> CtlReport {
@@ -161,7 +170,8 @@ enum ConnectorCommands<Group: ConnectorGroup> {
                 }
             }
             return CtlReport(
-                json: ["replayed": .integer(total)], text: "Dead letters queued again: \(total).")
+                json: ["replayed": .integer(total)], text: "Dead letters queued again: \(total).",
+                isUnchanged: total == 0)
         }
     }
 }

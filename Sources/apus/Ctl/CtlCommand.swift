@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Base
+import CommandLines
 import FoundationEssentials
 import Policy
 
@@ -86,15 +87,17 @@ struct CtlOptions: ParsableArguments {
     @Option(help: "http[s]://HOST:PORT or unix:PATH. (default: $APUSCTL_URL, or \(standardURL))")
     var url: String?
 
-    @Option(help: "A file that holds the API key. (default: the key is $APUSCTL_API_KEY)")
+    @Option(
+        help: "A file that holds the API key. (default: the key is $APUSCTL_API_KEY)",
+        completion: .file())
     var keyFile: String?
 
     @OptionGroup var tls: TLSOptions
 
     /// The default is longer than `AdminLimits.requestTime`, so that the node's own timeout
     /// response arrives first.
-    @Option(help: "Timeout of each request, in seconds.")
-    var timeout: UInt16 = 20
+    @Option(help: "Timeout of each request, such as 5s or 2m.")
+    var timeout = Seconds(20)
 
     @Flag(help: "Print JSON.")
     var json = false
@@ -107,9 +110,9 @@ struct CtlOptions: ParsableArguments {
             let shown = mayHoldSecret ? "a URL with a user or a query" : "'\(url)'"
             throw CtlError(.usage, "\(shown) is neither http[s]://HOST:PORT nor unix:PATH")
         }
-        guard timeout > 0 else { throw CtlError(.usage, "--timeout must be at least 1") }
+        guard timeout.isValidTimeout else { throw CtlError(.usage, Seconds.timeoutProblem) }
         return APIClient(
-            address: address, key: try key(), timeoutSeconds: Int(timeout),
+            address: address, key: try key(), timeout: timeout,
             tls: try tls.load(for: address))
     }
 

@@ -4,11 +4,30 @@ import FoundationEssentials
 /// The output of a subcommand, as JSON and as human-readable text.
 struct CtlReport {
     let json: JSONValue
-    let text: String
+    var text: String
     /// Lines for standard error, besides the `warnings` of the response.
     var notes: [String] = []
     /// Bytes that are written instead of `text`, unchanged and without a line break.
     var raw: [UInt8]?
+    /// Whether the command asked for a change that had no effect.
+    var isUnchanged = false
+
+    private static let unchangedText = "Nothing was changed."
+
+    func unchanged(if condition: Bool) -> CtlReport {
+        var report = self
+        report.isUnchanged = condition
+        return report
+    }
+
+    /// Reports that the subject, such as "The balancer", is now in a state, or already was.
+    static func state(_ subject: String, is state: String, already: Bool, json: JSONValue)
+        -> CtlReport
+    {
+        CtlReport(
+            json: json, text: "\(subject) is \(already ? "already " : "")\(state).",
+            isUnchanged: already)
+    }
 
     /// Escapes whatever a subcommand has taken from a response without `cell`.
     private var printableText: String {
@@ -17,7 +36,13 @@ struct CtlReport {
     }
 
     func write(asJSON: Bool) throws(CtlError) {
-        let line = asJSON ? json.printable : Array(printableText.utf8)
+        var (text, notes) = (printableText, notes)
+        if isUnchanged, asJSON || raw != nil {
+            notes.append(Self.unchangedText)
+        } else if isUnchanged {
+            text += (text.contains("\n") ? "\n" : " ") + Self.unchangedText
+        }
+        let line = asJSON ? json.printable : Array(text.utf8)
         let bytes = (asJSON ? nil : raw) ?? line + [0x0A]
         do {
             try Terminal.write(bytes)
@@ -78,6 +103,18 @@ extension JSONValue {
         }
         let text = self[name]?.plainText ?? ""
         return text.isEmpty ? "-" : text.printable
+    }
+
+    /// Whether this object and an earlier one agree in these members.
+    func agrees(with earlier: JSONValue?, in names: String...) -> Bool {
+        earlier != nil && names.allSatisfy { self[$0] == earlier?[$0] }
+    }
+
+    /// This object with one member replaced or added. Nil removes the member.
+    func setting(_ name: String, to value: JSONValue?) -> JSONValue {
+        let others = (members ?? []).filter { $0.name != name }
+        let added = value.map { [JSONMember(name, $0)] } ?? []
+        return .object((others + added).sorted { $0.name < $1.name })
     }
 
     /// Formats the members of an object as one row each.

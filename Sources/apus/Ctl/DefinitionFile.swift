@@ -41,7 +41,7 @@ struct DefinitionFile {
         do {
             _ = try ConnectorDefinition(role, name: name, json: json.encoded)
         } catch {
-            throw CtlError(.refused, "\(path): \(error)")
+            throw CtlError(.usage, "\(path): \(error)")
         }
         entries = [Entry(role: role, name: name, json: json)]
     }
@@ -70,10 +70,14 @@ struct DefinitionFile {
 
     func store(_ api: APIClient) throws(CtlError) -> CtlReport {
         var (items, lines) = ([JSONValue](), [String]())
+        var isUnchanged = true
         for entry in entries {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
-                items.append(try api.send(.put, path, body: entry.json))
+                let before = try api.current(path)
+                let stored = try api.send(.put, path, body: entry.json)
+                items.append(stored)
+                if !stored.agrees(with: before, in: "revision") { isUnchanged = false }
             } catch {
                 guard entries.count > 1 else { throw error }
                 let text = "\(entry.role) \(entry.name): \(error.text)."
@@ -83,6 +87,6 @@ struct DefinitionFile {
         }
         return CtlReport(
             json: ["items": .list(items)], text: lines.joined(separator: "\n"),
-            notes: notes + items.compactMap(\.connectorWarning))
+            notes: notes + items.compactMap(\.connectorWarning), isUnchanged: isUnchanged)
     }
 }

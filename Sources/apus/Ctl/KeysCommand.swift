@@ -29,7 +29,7 @@ struct KeysCommand: ParsableCommand {
             abstract: "Create a key and print it. It cannot be shown again.")
 
         @Argument var name: String
-        @Option(help: "viewer, operator or admin.") var role: String
+        @Option(help: "viewer, operator or admin.", completion: .roles) var role: String
         @OptionGroup var scope: ScopeOption
         @OptionGroup var options: CtlOptions
 
@@ -61,7 +61,7 @@ struct KeysCommand: ParsableCommand {
             abstract: "Store the keys of a key file, with their roles and tenants.",
             discussion: "A key is skipped if a stored key of its tenant has the same name.")
 
-        @Argument(help: "The key file (admin.apiKeyFile).") var file: String
+        @Argument(help: "The key file (admin.apiKeyFile).", completion: .file()) var file: String
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
@@ -91,7 +91,8 @@ struct KeysCommand: ParsableCommand {
                 json: [
                     "created": .integer(created), "skipped": .integer(skipped.count),
                     "warnings": .list(skipped),
-                ], text: "Imported keys: \(created) created, \(skipped.count) skipped.")
+                ], text: "Imported keys: \(created) created, \(skipped.count) skipped.",
+                isUnchanged: created == 0)
         }
     }
 }

@@ -22,19 +22,22 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show or change the log level of the node at --url, until its next reload.")
 
-        @Argument(help: "debug, info, notice, warning or error.") var level: String?
-        @Option(help: "The lowest level of events that are logged.") var events: String?
+        @Argument(help: "debug, info, notice, warning or error.", completion: .logLevels) var level:
+            String?
+        @Option(help: "The lowest level of events that are logged.", completion: .logLevels)
+        var events: String?
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let change = JSONValue.fields([
                 "level": level.json, "events": events.json,
             ])
-            let levels =
-                level == nil && events == nil
-                ? try client.send(.get, "log-level")
-                : try client.send(.put, "log-level", body: change)
-            return CtlReport(json: levels, text: levels.details())
+            let before = try client.send(.get, "log-level")
+            guard level != nil || events != nil else {
+                return CtlReport(json: before, text: before.details())
+            }
+            let levels = try client.send(.put, "log-level", body: change)
+            return CtlReport(json: levels, text: levels.details(), isUnchanged: levels == before)
         }
     }
 }

@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Base
+import CommandLines
 import EventLoops
 
 /// `apus ctl node`: commands for one node of the cluster, sent through the API of any node.
@@ -22,9 +23,9 @@ struct NodeCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
             try client.send(.post, node.path + "/drain")
-            guard waiting.wait else { return node.report("draining") }
+            guard waiting.wait else { return node.report("draining", already: node.isDrained) }
             try waiting.poll { () throws(CtlError) in try obstacle(node, client) }
-            return node.report("drained")
+            return node.report("drained", already: node.isDrained)
         }
 
         private func obstacle(_ node: ListedNode, _ client: APIClient) throws(CtlError) -> String? {
@@ -57,7 +58,7 @@ struct NodeCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
             try client.send(.delete, node.path + "/drain")
-            return node.report("undrained")
+            return node.report("undrained", already: !node.isDrained)
         }
     }
 
@@ -79,7 +80,9 @@ struct NodeCommand: ParsableCommand {
                     .usage, "--wait requires the --url of a node other than the one that leaves")
             }
             try client.send(.post, node.path + "/leave")
-            guard waiting.wait else { return node.report("leaving") }
+            guard waiting.wait else {
+                return node.report("leaving", already: node.json["state"] == "leaving")
+            }
             try waiting.poll { () throws(CtlError) in
                 let now = try ListedNode.all(client).first { $0.id == node.id }
                 return now.map { "the node is \($0.json.cell("state"))" }
@@ -115,13 +118,15 @@ struct NodeArgument: ParsableArguments {
     var node: String
 
     func find(_ client: APIClient) throws(CtlError) -> ListedNode {
-        let found = try ListedNode.all(client).filter {
+        let nodes = try ListedNode.all(client)
+        let found = nodes.filter {
             node == "self"
                 ? $0.isAnswering
                 : [$0.json.cell("id"), $0.json.cell("address"), $0.name].contains(node)
         }
         guard let first = found.first, !node.isEmpty else {
-            throw CtlError(.refused, "the cluster has no node '\(node)'")
+            let labels = nodes.map(\.label).sorted().joined(separator: ", ")
+            throw CtlError(.refused, "the cluster has no node '\(node)'; it has \(labels)")
         }
         // A new node may have the name or address of the dead one that it replaces.
         guard found.count == 1 else {
@@ -137,9 +142,16 @@ struct NodeArgument: ParsableArguments {
 /// One entry of the API's node list.
 struct ListedNode {
     let json: JSONValue
+    /// The node's name, or its ID if the name is unknown or another node has it too.
+    let label: String
 
     static func all(_ client: APIClient) throws(CtlError) -> [ListedNode] {
-        try client.send(.get, "cluster/nodes").items("nodes").map { ListedNode(json: $0) }
+        let nodes = try client.send(.get, "cluster/nodes").items("nodes")
+        return nodes.map { node in
+            let isUnique =
+                node.cell("name") != "-" && nodes.count { $0["name"] == node["name"] } == 1
+            return ListedNode(json: node, label: node.cell(isUnique ? "name" : "id"))
+        }
     }
 
     var id: JSONValue { json["id"] ?? .null }
@@ -147,11 +159,12 @@ struct ListedNode {
     var path: String { "cluster/nodes/" + json.cell("id") }
     var isAnswering: Bool { json["isAnswering"]?.flag == true }
     var isInService: Bool { json["state"] == "up" && json["isDrained"]?.flag == false }
+    var isDrained: Bool { json["isDrained"]?.flag == true }
 
-    func report(_ outcome: String) -> CtlReport {
-        CtlReport(
-            json: ["node": id, "outcome": .text(outcome)],
-            text: "Node \(json.cell("id")) is \(outcome).")
+    func report(_ outcome: String, already: Bool = false) -> CtlReport {
+        .state(
+            "Node \(label)", is: outcome, already: already,
+            json: ["node": id, "outcome": .text(outcome)])
     }
 }
 
@@ -162,13 +175,13 @@ struct WaitOptions: ParsableArguments {
     @Flag(help: "Wait until the operation completes.")
     var wait = false
 
-    @Option(help: "Seconds after which --wait gives up.")
-    var waitTimeout: UInt16 = 300
+    @Option(help: "The time after which --wait gives up, such as 90s or 10m.")
+    var waitTimeout = Seconds(300)
 
     /// Polls until `obstacle` returns nil. Keeps retrying while the node is unavailable or times
     /// out.
     func poll(_ obstacle: () throws(CtlError) -> String?) throws(CtlError) {
-        let end = Clocks.boot + .seconds(waitTimeout)
+        let end = Clocks.boot + waitTimeout.duration
         var last = ""
         repeat {
             do throws(CtlError) {
@@ -182,6 +195,7 @@ struct WaitOptions: ParsableArguments {
             }
             ThreadPause.wait(for: Self.pause)
         } while Clocks.boot < end
-        throw CtlError(.outcomeUnknown, "started, but not complete after \(waitTimeout) s: \(last)")
+        throw CtlError(
+            .outcomeUnknown, "started, but not complete after \(waitTimeout.text): \(last)")
     }
 }

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import CommandLines
 import FoundationEssentials
 import Policy
 
@@ -13,10 +14,12 @@ struct PublishCommand: CtlSubcommand {
 
     @Argument var topic: String
     @Argument(help: "The payload.") var message: String?
-    @Option(help: "Take the payload from this file, or from standard input with -.")
+    @Option(
+        help: "Take the payload from this file, or from standard input with -.", completion: .file()
+    )
     var file: String?
     @Flag(help: "Publish each line of --file that is not empty as a message.") var lines = false
-    @Option(help: "0, 1 or 2.") var qos = 1
+    @Option(help: "0, 1 or 2.", completion: .qos) var qos = 1
     @Flag(help: "Retain the message.") var retain = false
     @Option(help: "Drop the message if it is not delivered in this time, such as 10m.")
     var expiry: Seconds?
@@ -46,7 +49,9 @@ struct PublishCommand: CtlSubcommand {
             "noMatchingSubscribers": "Published; nobody subscribes to the topic.",
             "duplicate": "The message was published before.",
         ]
-        return CtlReport(json: response, text: texts[response.cell("outcome")] ?? "Published.")
+        return CtlReport(
+            json: response, text: texts[response.cell("outcome")] ?? "Published.",
+            isUnchanged: response["outcome"] == "duplicate")
     }
 
     private func publishLines(_ bytes: [UInt8], _ client: APIClient) throws(CtlError) -> CtlReport {
@@ -71,7 +76,9 @@ struct PublishCommand: CtlSubcommand {
             }
             done += batch.count
         }
-        return CtlReport(json: ["count": .integer(done)], text: "Published messages: \(done).")
+        return CtlReport(
+            json: ["count": .integer(done)], text: "Published messages: \(done).",
+            isUnchanged: done == 0)
     }
 
     private func send(_ batch: [JSONValue], _ client: APIClient) throws(CtlError) {

@@ -44,7 +44,7 @@ struct RangeCommand: ParsableCommand {
                 It is safe to repeat. Ranges cannot be merged again.
                 """)
 
-        @Option(help: "inbox, retain or dist.")
+        @Option(help: "inbox, retain or dist.", completion: .stores)
         var store: String
 
         @Option(help: "The desired number of ranges in the store.")
@@ -55,6 +55,8 @@ struct RangeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let body: JSONValue = ["store": .text(store), "count": .integer(count)]
+            // This also reports a wrong address, which `poll` would keep retrying.
+            let before = try client.current(APIPath("cluster", "ranges").with(["store": store]))
             var response = JSONValue.null
             func obstacle() throws(CtlError) -> String? {
                 response = try client.send(.post, "cluster/presplit", body: body)
@@ -62,14 +64,13 @@ struct RangeCommand: ParsableCommand {
                 return "the store \(store) has \(response.cell("ranges")) of \(count) ranges"
             }
             if waiting.wait {
-                // `poll` would keep retrying a wrong address.
-                try client.send(.get, "cluster/nodes")
                 try waiting.poll(obstacle)
             } else if let progress = try obstacle() {
                 throw CtlError(.outcomeUnknown, progress + "; repeat the command, or use --wait")
             }
             return CtlReport(
-                json: response, text: "The store \(store) has \(response.cell("ranges")) ranges.")
+                json: response, text: "The store \(store) has \(response.cell("ranges")) ranges.",
+                isUnchanged: (before?["ranges"]?.list?.count ?? 0) >= count)
         }
     }
 
@@ -84,10 +85,14 @@ struct RangeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = try target.path() + "/transfer"
-            let response = try client.send(.post, path, body: ["node": try leader.find(client).id])
+            let node = try leader.find(client)
+            let ranges = try client.current(APIPath("cluster", "ranges"))?["ranges"]?.list ?? []
+            let response = try client.send(.post, path, body: ["node": node.id])
+            let before = ranges.first { $0["id"] == response["range"] }
             return CtlReport(
                 json: response,
-                text: "Node \(response.cell("leader")) leads range \(response.cell("range")).")
+                text: "Node \(node.label) leads range \(response.cell("range")).",
+                isUnchanged: response.agrees(with: before, in: "leader"))
         }
     }
 }

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import CommandLines
 import FoundationEssentials
 
 /// `apus ctl retained`: the retained messages of a tenant.
@@ -7,6 +8,16 @@ struct RetainedCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "retained", abstract: "List, read and delete retained messages.",
         subcommands: [List.self, Show.self, Delete.self, Expire.self])
+
+    private static func refuseFilter(
+        _ topic: String, _ scope: TenantOption, instead command: String
+    ) throws(CtlError) {
+        guard topic.utf8.contains(where: "+#".utf8.contains) else { return }
+        throw CtlError(
+            .refused,
+            "'\(topic)' is a filter, and this command takes one topic; for all that match, use: "
+                + "apus ctl retained \(command)" + (scope.tenant.map { " --tenant \($0)" } ?? ""))
+    }
 
     /// `apus ctl retained list`.
     struct List: CtlSubcommand {
@@ -20,7 +31,7 @@ struct RetainedCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
                 client, tenant.add(to: APIPath("retained").with(["filter": filter])),
-                ["TOPIC": "topic", "BYTES": "byteCount", "EXPIRES": "expiresAt"])
+                ["TOPIC": "topic", "BYTES": "payloadBytes", "EXPIRES": "expiresAt"])
         }
     }
 
@@ -34,6 +45,7 @@ struct RetainedCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try RetainedCommand.refuseFilter(topic, tenant, instead: "list '\(topic)'")
             let message = try client.send(.get, tenant.add(to: APIPath("retained", topic)))
             guard payload else { return CtlReport(json: message, text: message.details()) }
             let binary = message["payloadBase64"]?.text.flatMap { Data(base64Encoded: $0) }
@@ -53,6 +65,7 @@ struct RetainedCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try RetainedCommand.refuseFilter(topic, tenant, instead: "expire '\(topic)' --age 0s")
             try client.send(.delete, tenant.add(to: APIPath("retained", topic)))
             return .done("deleted", "The retained message of \(topic)")
         }
@@ -70,7 +83,8 @@ struct RetainedCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let body = JSONValue.fields([
-                "filter": .text(filter), "ageSeconds": age.json, "tenant": tenant.tenant.json,
+                "filter": .text(filter), "ageSeconds": try age.deletionAge("--age"),
+                "tenant": tenant.tenant.json,
             ])
             return try client.repeatUntilComplete(
                 "expire/retained", body, label: "Deleted retained messages")

@@ -51,25 +51,39 @@ struct RulesCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Replace a rule set with the rules of a file.", aliases: ["set"])
 
-        @Argument(help: "The rule file, or - for standard input.") var file: String
-        @Option(help: "apus, or mosquitto for an acl_file.") var format = "apus"
+        @Argument(help: "The rule file, or - for standard input.", completion: .file()) var file:
+            String
+        @Option(help: "Use mosquitto for an acl_file.") var format = AccessFormat.apus
         @Flag(help: "Let the tenant's own keys change these rules.") var unlocked = false
         @OptionGroup var scope: ScopeOption
         @OptionGroup var revision: RevisionOption
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            guard let text = String(validating: try readText(file), as: UTF8.self) else {
-                throw CtlError(.usage, "\(file) is not UTF-8 text (it may be Windows-1252)")
-            }
+            let text = try RuleFile.text(readText(file), path: fileName, format: format)
+            let path = scope.add(to: APIPath("rules"))
+            let before = try client.current(path)
             let rules = try client.send(
-                .put, scope.add(to: APIPath("rules")),
+                .put, path,
                 body: .fields([
-                    "text": .text(text), "format": .text(format),
+                    "text": .text(text), "format": .text(format.rawValue),
                     "locked": unlocked ? .flag(false) : nil,
                 ]), headers: revision.headers)
             let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
-            return CtlReport(json: rules, text: "The rules of \(owner) are stored.")
+            let hasSameText = before?["text"]?.text?.utf8.elementsEqual(text.utf8) == true
+            return CtlReport(
+                json: namingFile(in: rules), text: "The rules of \(owner) are stored.",
+                isUnchanged: hasSameText && rules.agrees(with: before, in: "format", "locked"))
+        }
+
+        private var fileName: String { file == "-" ? "standard input" : file }
+
+        /// The node's warnings call every file `rules`.
+        private func namingFile(in response: JSONValue) -> JSONValue {
+            let warnings = response["warnings"]?.list?.compactMap(\.text).map {
+                JSONValue.text($0.hasPrefix("rules:") ? fileName + $0.drop { $0 != ":" } : $0)
+            }
+            return response.setting("warnings", to: warnings.map(JSONValue.list))
         }
     }
 

@@ -44,7 +44,8 @@ struct SecretGeneration {
     private var report: CtlReport {
         CtlReport(
             json: .object(totals.members + [JSONMember("secrets", .list(unprinted))]), text: "",
-            notes: printsJSON ? [] : ["Users: \(totals.text)."], raw: [])
+            notes: printsJSON ? [] : ["Users: \(totals.text)."], raw: [],
+            isUnchanged: totals.isUnchanged)
     }
 
     private mutating func generate(_ batch: ArraySlice<User>, _ client: APIClient) throws(CtlError)

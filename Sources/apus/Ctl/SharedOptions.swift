@@ -20,6 +20,23 @@ struct TenantOption: ParsableArguments {
     }
 }
 
+/// `--tenant` or `--all-tenants`, for lists.
+struct TenantsOption: ParsableArguments {
+    @OptionGroup var one: TenantOption
+
+    @Flag(help: "List those of every tenant.")
+    var allTenants = false
+
+    func validate() throws {
+        guard allTenants, one.tenant != nil else { return }
+        throw ValidationError("give either --tenant or --all-tenants")
+    }
+
+    func add(to path: APIPath) -> APIPath {
+        one.add(to: path).with(["allTenants": allTenants ? "true" : nil])
+    }
+}
+
 /// `--tenant` for things that belong to a tenant or to the whole cluster.
 struct ScopeOption: ParsableArguments {
     @Option(help: "The tenant. (default: that of the API key, or the whole cluster)")
@@ -58,31 +75,23 @@ struct PageOptions: ParsableArguments {
     ) throws(CtlError) -> CtlReport {
         guard limit > 0 else { throw CtlError(.usage, "--limit must be at least 1") }
         var (items, cursor) = ([JSONValue](), cursor)
+        var missing: [JSONValue] = []
         repeat {
             let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
             let page = try client.send(.get, path.with(["limit": "\(count)", "cursor": cursor]))
             items += try page.items("items")
+            let gaps = ["unreachableNodes", "outdatedNodes"].flatMap { page[$0]?.list ?? [] }
+            missing += gaps.filter { !missing.contains($0) }
             cursor = page["cursor"]?.text
         } while cursor != nil && (all || items.count < limit)
+        var notes = cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? []
+        if !missing.isEmpty {
+            let nodes = NodeNames(client).apply(to: ["node": .list(missing)]).cell("node")
+            notes.append("warning: rows may be missing: node \(nodes) is down or not upgraded")
+        }
         return CtlReport(
             json: .fields(["items": .list(items), "cursor": cursor.json]),
             text: CtlReport.table(items, columns),
-            notes: cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? [])
+            notes: notes)
     }
-}
-
-/// A duration on the command line, such as `90s` or `7d`.
-struct Seconds: ExpressibleByArgument {
-    private static let units: [Character: Int] = ["s": 1, "m": 60, "h": 3_600, "d": 86_400]
-
-    let count: Int
-
-    init?(argument: String) {
-        guard let unit = argument.last.flatMap({ Self.units[$0] }),
-            let number = UInt32(argument.dropLast())
-        else { return nil }
-        count = Int(number) * unit
-    }
-
-    var json: JSONValue { .integer(count) }
 }

@@ -15,7 +15,8 @@ struct SinksCommand: ConnectorGroup {
             abstract: "Show what a sink would make of a message. Nothing is sent.")
 
         @Argument(help: "A stored sink.") var name: String?
-        @Option(help: "A file with a definition to try instead.") var file: String?
+        @Option(help: "A file with a definition to try instead.", completion: .file()) var file:
+            String?
         @Option(help: "The topic of the message.") var topic: String
         @Option(help: "Its payload.") var payload = ""
         @Option(help: "The client ID of its publisher.") var client: String?

@@ -33,27 +33,29 @@ struct SubscriptionsCommand: ParsableCommand {
     }
 
     /// `apus ctl subscriptions add`.
-    struct Add: CtlSubcommand {
+    struct Add: SessionSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "Subscribe on behalf of a session.")
 
         @OptionGroup var session: SessionArgument
         @Argument(help: "The topic filter.") var filter: String
-        @Option(help: "The maximum QoS.") var qos = 1
+        @Option(help: "The maximum QoS.", completion: .qos) var qos = 1
         @OptionGroup var options: CtlOptions
 
-        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let before = try client.current(session.path())?["subscriptions"]?.list ?? []
             let granted = try client.send(
                 .post, session.path("subscriptions"),
                 body: ["filter": .text(filter), "qos": .integer(qos)])
             return CtlReport(
                 json: granted,
-                text: "Subscribed to \(granted.cell("filter")) with QoS \(granted.cell("qos")).")
+                text: "Subscribed to \(granted.cell("filter")) with QoS \(granted.cell("qos")).",
+                isUnchanged: before.contains(granted))
         }
     }
 
     /// `apus ctl subscriptions delete`.
-    struct Delete: CtlSubcommand {
+    struct Delete: SessionSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "Unsubscribe on behalf of a session.")
 
@@ -61,7 +63,7 @@ struct SubscriptionsCommand: ParsableCommand {
         @Argument(help: "The topic filter.") var filter: String
         @OptionGroup var options: CtlOptions
 
-        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, session.path("subscriptions").with(["filter": filter]))
             return .done("deleted", "The subscription to \(filter)")
         }

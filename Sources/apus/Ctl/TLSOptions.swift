@@ -6,13 +6,17 @@ import Policy
 
 /// The options for an `https` URL.
 struct TLSOptions: ParsableArguments {
-    @Option(help: "The CA certificates to trust. (default: $APUSCTL_CA_FILE, or the system's)")
+    @Option(
+        help: "The CA certificates to trust. (default: $APUSCTL_CA_FILE, or the system's)",
+        completion: .file())
     var caFile: String?
 
     @Option(help: "The name in the node's certificate. (default: the host of --url)")
     var serverName: String?
 
-    @Option(help: "A PEM file with a client certificate and its key. (default: $APUSCTL_CERT_FILE)")
+    @Option(
+        help: "A PEM file with a client certificate and its key. (default: $APUSCTL_CERT_FILE)",
+        completion: .file())
     var certFile: String?
 
     /// Returns nil if the address does not use TLS.

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import CommandLines
 import EventLoops
 import FoundationEssentials
 

@@ -17,7 +17,9 @@ extension UsersCommand {
         var name: String?
         @Option(help: "Add this many users, whose names are the name followed by 1, 2, 3...")
         var count: Int?
-        @Option(help: "One name on each line, or CSV with a column 'user'; - is standard input.")
+        @Option(
+            help: "One name on each line, or CSV with a column 'user'; - is standard input.",
+            completion: .file())
         var file: String?
         @Flag(help: "Give existing users new secrets, and disconnect their clients.")
         var replace = false
@@ -28,8 +30,9 @@ extension UsersCommand {
             var generation = SecretGeneration(replaces: replace, printsJSON: options.json)
             if let file, name == nil, count == nil {
                 let (owner, bytes) = (try tenant.name(), try read(file))
+                let splits = try LoginNames(client).havePrefix
                 let list = try CtlError.reading {
-                    try UserFile(names: bytes, path: file, tenant: owner)
+                    try UserFile(names: bytes, path: file, tenant: owner, splitsNames: splits)
                 }
                 guard !list.users.isEmpty else { throw CtlError(.usage, "\(file) has no names") }
                 let users = list.users.map { ($0.tenant?.text, $0.name.text) }
@@ -38,7 +41,7 @@ extension UsersCommand {
             guard let name, file == nil else {
                 throw CtlError(.usage, "give a name, a name with --count, or only --file")
             }
-            let (owner, user) = UserArgument.split(name, tenant: tenant.tenant)
+            let (owner, user) = try UserArgument.split(name, tenant: tenant.tenant, client)
             guard let count else { return try generateOne(user, in: owner, client) }
             guard (1...PasswordTable.usersMax).contains(count) else {
                 throw CtlError(.usage, "--count must be 1 to \(PasswordTable.usersMax)")

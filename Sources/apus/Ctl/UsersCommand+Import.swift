@@ -10,16 +10,19 @@ extension UsersCommand {
             discussion: """
                 The users keep their passwords. CSV needs a header with the columns user and \
                 either password or password_hash, and may have tenant and salt. A name of the form \
-                tenant/user belongs to that tenant, unless --tenant or a column gives the tenant: \
-                then all names are taken literally.
+                tenant/user belongs to that tenant, unless --tenant or a column gives the tenant, \
+                or the node's tenancy.fromUsername is off: then all names are taken literally.
                 """)
 
         /// Hashing more passwords than this takes seconds, so it is announced.
         private static let silentPasswordsMax = 100
+        private static let shownTenantsMax = 20
 
-        @Argument(help: "The file, or - for standard input.") var file: String
+        @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
         @Option(help: "passwd is user:hash, and plain is user:password. (default: passwd or csv)")
         var format: UserFile.Format?
+        @Flag(help: "The passwords are not hashed: lines of user:password, or CSV.")
+        var plain = false
         @Option(help: "The hash for plain passwords. (default: scrypt)")
         var algorithm: PasswordEntry.Algorithm?
         @Flag(help: "The plain passwords are long and random, so store them with the fast hash.")
@@ -35,7 +38,42 @@ extension UsersCommand {
             guard algorithm == nil || !randomSecrets else {
                 throw CtlError(.usage, "--random-secrets cannot be combined with --algorithm")
             }
-            let list = try load()
+            guard !plain || format != .passwd else {
+                throw CtlError(.usage, "--plain cannot be combined with --format passwd")
+            }
+            // An invalid file is reported even if the node is unreachable.
+            let bytes = try read(file)
+            let literal = try load(bytes, splitsNames: false)
+            let names = try LoginNames(client)
+            let hasPrefixes = literal.users.contains {
+                $0.tenant == nil && TenantName.split($0.name.text) != nil
+            }
+            let list =
+                hasPrefixes && names.havePrefix ? try load(bytes, splitsNames: true) : literal
+            var report = try store(list, client)
+            report.text += Self.tenantLine(list, names)
+            if hasPrefixes, !names.havePrefix {
+                report.notes.append(
+                    "warning: names with '/' are stored whole, as this node reads them. They need "
+                        + "'tenancy.fromUsername: false', so write that into the configuration "
+                        + "before you remove 'authorisation.format: mosquitto'")
+            }
+            return report
+        }
+
+        private static func tenantLine(_ list: UserFile, _ names: LoginNames) -> String {
+            var counts: [String: Int] = [:]
+            for user in list.users {
+                counts[user.tenant?.text ?? names.standardTenant, default: 0] += 1
+            }
+            var parts = counts.map { "\($0) \($1)" }.sorted().prefix(shownTenantsMax)
+            if counts.count > parts.count {
+                parts.append("and \(counts.count - shownTenantsMax) more tenants")
+            }
+            return parts.isEmpty ? "" : "\nUsers by tenant: \(parts.joined(separator: ", "))."
+        }
+
+        private func store(_ list: UserFile, _ client: APIClient) throws(CtlError) -> CtlReport {
             let plainCount = list.users.count {
                 if case .plain = $0.credential { true } else { false }
             }
@@ -56,14 +94,16 @@ extension UsersCommand {
                 .run(client, tenant: nil)
         }
 
-        private func load() throws(CtlError) -> UserFile {
+        private func load(_ bytes: [UInt8], splitsNames: Bool) throws(CtlError) -> UserFile {
             var terms = ImportedCredential.Terms()
             terms.digest = digest
             terms.saltPosition = saltPosition
             terms.areRandom = randomSecrets
-            let (owner, bytes) = (try tenant.name(), try read(file))
+            let owner = try tenant.name()
             return try CtlError.reading {
-                try UserFile(bytes, path: file, format: format, tenant: owner, terms: terms)
+                try UserFile(
+                    bytes, path: file, format: format, isPlain: plain, tenant: owner,
+                    splitsNames: splitsNames, terms: terms)
             }
         }
     }

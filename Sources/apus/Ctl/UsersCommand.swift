@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import CommandLines
 import Policy
 
 /// `apus ctl users`: the users of the replicated configuration.
@@ -13,7 +14,7 @@ struct UsersCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "List a tenant's users.")
 
         @Option(help: "Only names that begin with this text.") var prefix: String?
-        @OptionGroup var tenant: TenantOption
+        @OptionGroup var tenant: TenantsOption
         @OptionGroup var page: PageOptions
         @OptionGroup var options: CtlOptions
 
@@ -25,7 +26,7 @@ struct UsersCommand: ParsableCommand {
     }
 
     /// `apus ctl users set`.
-    struct Change: CtlSubcommand {
+    struct Change: CtlSubcommand, PasswordCommand {
         static let configuration = CommandConfiguration(
             commandName: "set", abstract: "Add a user, or change its password.",
             discussion: """
@@ -34,7 +35,9 @@ struct UsersCommand: ParsableCommand {
                 """)
 
         @OptionGroup var user: UserArgument
-        @Option(help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).")
+        @Option(
+            help: "scrypt, pbkdf2 (little memory), or scram (also for SCRAM-SHA-256).",
+            completion: .algorithms)
         var algorithm: String?
         @OptionGroup var revision: RevisionOption
         @OptionGroup var options: CtlOptions
@@ -45,7 +48,8 @@ struct UsersCommand: ParsableCommand {
             let body = JSONValue.fields([
                 "password": .text(password), "algorithm": algorithm.json,
             ])
-            let stored = try client.send(.put, user.path, body: body, headers: revision.headers)
+            let stored = try client.send(
+                .put, user.path(client), body: body, headers: revision.headers)
             return CtlReport(
                 json: stored,
                 text: "User \(stored.cell("name")) of tenant \(stored.cell("tenant")) is stored.")
@@ -61,7 +65,7 @@ struct UsersCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.delete, user.path)
+            try client.send(.delete, user.path(client))
             return .done("deleted", "User \(user.name)")
         }
     }
@@ -74,14 +78,22 @@ struct UserArgument: ParsableArguments {
 
     @OptionGroup var tenant: TenantOption
 
-    var path: APIPath {
-        let (owner, user) = Self.split(name, tenant: tenant.tenant)
+    func path(_ client: APIClient) throws(CtlError) -> APIPath {
+        let (owner, user) = try Self.split(name, tenant: tenant.tenant, client)
         return APIPath("users", user).with(["tenant": owner])
     }
 
-    /// Separates a login name as a node does by default, unless the tenant is given.
-    static func split(_ login: String, tenant: String?) -> (tenant: String?, user: String) {
+    /// Separates `tenant/user`, unless the tenant is given. If the node takes no tenants from user
+    /// names, only the name of an existing tenant is a prefix.
+    static func split(_ login: String, tenant: String?, _ client: APIClient) throws(CtlError) -> (
+        tenant: String?, user: String
+    ) {
         guard tenant == nil, let parts = TenantName.split(login) else { return (tenant, login) }
+        if try !LoginNames(client).havePrefix,
+            try client.current(APIPath("tenants", parts.tenant.text)) == nil
+        {
+            return (nil, login)
+        }
         return (parts.tenant.text, parts.user)
     }
 }

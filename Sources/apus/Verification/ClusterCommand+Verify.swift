@@ -54,7 +54,7 @@ extension ClusterCommand {
                 results.append(try verify(id, client))
             }
             let head = ["RANGE", "STATE", "INDEX", "ROWS", "AGREEING", "OTHERS"]
-            let table = [head] + results.map(Self.row)
+            let table = [head] + results.map(NodeNames(client).apply).map(Self.row)
             return CtlReport(
                 json: ["ranges": .list(results)],
                 text: CtlReport.table(table) + "\n\n" + Self.summary(results))

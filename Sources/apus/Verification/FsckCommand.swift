@@ -9,7 +9,7 @@ struct FsckCommand: ParsableCommand {
         abstract: "Check the data directory of a stopped node, without changing it.",
         discussion: "Exit codes: 0 sound; 1 damaged; 2 the directory cannot be checked.")
 
-    @Option(help: ArgumentHelp("The data directory.", valueName: "dir"))
+    @Option(help: ArgumentHelp("The data directory.", valueName: "dir"), completion: .directory)
     var data: String
 
     func run() throws {

@@ -128,7 +128,7 @@ class CtlTests(harness.ClusterTest):
         self.ctl("rules", "import", "-", "--tenant", "ruled", stdin=text)
         self.assertEqual(self.ctl("rules", "show", "--tenant", "ruled"), text)
         self.assertEqual(self.column("tenant", "rules", "list"), ["ruled"])
-        self.fails(1, "alow", "rules", "set", "-", "--tenant", "ruled", stdin="alow publish #\n")
+        self.fails(64, "alow", "rules", "set", "-", "--tenant", "ruled", stdin="alow publish #\n")
         self.fails(1, "tenantInvalid", "rules", "set", "-", "--tenant", "", stdin=text)
         self.ctl("rules", "delete", "--tenant", "ruled")
 

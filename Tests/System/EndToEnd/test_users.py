@@ -131,7 +131,7 @@ class UserTests(harness.ClusterTest):
         self.assertRegex(shown + as_json, r"\A[ -~\n]+\Z")
         self.assertEqual((json.loads(as_json)["text"], raw), (text, text))
         # With the escape, the rule would deny another user.
-        self.ctl("rules", "import", "-", "--tenant", "escapes", stdin=shown, code=1)
+        self.ctl("rules", "import", "-", "--tenant", "escapes", stdin=shown, code=64)
 
     def test_errors_do_not_repeat_credentials(self):
         for arguments in [

@@ -23,7 +23,8 @@ package enum AccessSummary {
             rules.file.isEmpty
                 ? hasCallback
                     ? "authorisation: HTTP callback"
-                    : "authorisation: none; every client may use every topic of its tenant"
+                    : "authorisation: none; every client may use every topic of its tenant, "
+                        + "unless stored rules apply"
                 : "authorisation: rules in \(rules.file) (\(rules.format.rawValue) format)"
                     + (hasCallback ? " and HTTP callback" : ""),
         ]
@@ -65,8 +66,8 @@ package enum AccessSummary {
             ? "add certificate to authentication.order"
             : order.contains(.certificate)
                 ? "it does not request a client certificate, which authentication.order requires"
-                : "set authentication.passwordFile and authentication.order: [password], or "
-                    + "authentication.anonymous: everywhere"
+                : "set authentication.order: [store] and add users with 'apus ctl users set', "
+                    + "or set authentication.anonymous: everywhere"
         return "listener \(listener.name) refuses \(clients): \(remedy)"
     }
 

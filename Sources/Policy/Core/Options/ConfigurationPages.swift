@@ -89,9 +89,10 @@ package enum ConfigurationPages {
         return """
             # Configuration
 
-            This page is generated from the option and setting tables; do not edit it. Apus reads
-            one YAML file, given with `--config`. `apus check` validates it and reports each error
-            with its line and a suggestion.
+            <!-- Generated from the option and setting tables; do not edit. -->
+
+            Apus reads one YAML file, given with `--config`. `apus check FILE` validates it and
+            reports each error with its line and a suggestion.
 
             Environment variables override the file. Their names are `APUS_` followed by the
             option's name, with `__` between levels (`APUS_LISTENERS__TCP=127.0.0.1:1883`,
@@ -120,11 +121,9 @@ package enum ConfigurationPages {
             enough: `listeners: {tcp: "0.0.0.0:1883"}`. The value `off` disables a listener. If no
             MQTT listener is configured, `tcp`, `ws` and `http` listen on loopback in addition to
             the configured listeners. Otherwise only the configured listeners start, so add `http`
-            if you need the API.
+            for the web console, `apus ctl` and health checks.
 
             \(table(OptionTable.listenerRows, listener))
-            \(examples)
-
             ## Settings of tenants
 
             Put settings under `tenantDefaults` for all tenants, or under `tenants.NAME` for one.
@@ -133,43 +132,6 @@ package enum ConfigurationPages {
 
             \(SettingTable.reference)
             """
-    }
-
-    private static var examples: String {
-        """
-        ## Rule and ban files
-
-        [File formats](FILES.md) describes both formats. An `authorisation.file`:
-
-        ```
-        \(ConfigurationExamples.rules)
-        ```
-
-        An `authentication.banFile`:
-
-        ```
-        \(ConfigurationExamples.bans)
-        ```
-
-        ## Three machines
-
-        This is the file of the first node. The other nodes use their own addresses under
-        `listeners`, and the same key and node list. The cluster starts when all three nodes are
-        running.
-
-        ```yaml
-        \(ConfigurationExamples.cluster)
-        ```
-
-        Create the key once (`head -c 32 /dev/urandom > cluster.key`) and copy it to every node. Add
-        users with `apus passwd /etc/apus/passwords NAME`, and copy that file too. Without
-        passwords, only clients on loopback are accepted, unless `authentication.anonymous` is
-        `everywhere`.
-
-        Open TCP port 7947 and TCP and UDP port 7946 between the nodes, and port 1883 to clients.
-        Without `listeners.gossip`, nodes gossip on a port that the kernel chooses, so configure
-        that listener if there is a firewall between the nodes.
-        """
     }
 
     private static func table<Root>(_ rows: [OptionRow<Root>], _ root: Root) -> String {

@@ -1,3 +1,5 @@
+import Base
+
 /// The table of all tenant settings. It drives parsing, validation, listing, the stored encoding
 /// and the reference page.
 ///

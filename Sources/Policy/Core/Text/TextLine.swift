@@ -1,3 +1,5 @@
+import Base
+
 /// One line of an operator's text file, with its position for error messages.
 package struct TextLine: Sendable {
     /// A word of a rule or ban, without its quotes.

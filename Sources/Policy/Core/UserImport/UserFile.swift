@@ -23,22 +23,26 @@ package struct UserFile: Sendable {
     package private(set) var warnings = FileWarnings()
     /// The tenant that the operator gave for all users. With it, names are taken literally.
     private let tenant: TenantName?
+    /// Whether `tenant/user` names a tenant if nothing else does.
+    private let splitsNames: Bool
     /// The line of each `tenant/user`.
     private var lineNumbers: [ExactName: Int] = [:]
 
-    /// Reads users with their passwords. Without a format, the file is a password file or CSV.
+    /// Reads users with their passwords. Without a format, the file is CSV, or else a password
+    /// file, whose passwords are hashed unless `isPlain` is set.
     package init(
-        _ bytes: [UInt8], path: String, format: Format?, tenant: TenantName?,
-        terms: ImportedCredential.Terms
+        _ bytes: [UInt8], path: String, format: Format?, isPlain: Bool = false,
+        tenant: TenantName?, splitsNames: Bool = true, terms: ImportedCredential.Terms
     ) throws(PolicyFileError) {
         self.tenant = tenant
+        self.splitsNames = splitsNames
         let text = try Self.text(bytes, path: path)
         let lines = TextFile.rawLines(text)
         let columns = UserColumns.find(in: lines, path: path, needsPassword: true)
         let isCSV =
             (columns != nil || path.lowercased().hasSuffix(".csv"))
             && (try? PasswordTable(text, path: path)) == nil
-        switch format ?? (isCSV ? .csv : .passwd) {
+        switch format ?? (isCSV ? .csv : isPlain ? .plain : .passwd) {
         case .passwd: try readPasswordFile(text, path: path)
         case .plain: try readPlain(text, path: path, terms)
         case .csv:
@@ -56,8 +60,11 @@ package struct UserFile: Sendable {
     }
 
     /// Reads only names: one on each line, or CSV with a header.
-    package init(names bytes: [UInt8], path: String, tenant: TenantName?) throws(PolicyFileError) {
+    package init(names bytes: [UInt8], path: String, tenant: TenantName?, splitsNames: Bool = true)
+        throws(PolicyFileError)
+    {
         self.tenant = tenant
+        self.splitsNames = splitsNames
         let text = try Self.text(bytes, path: path)
         let lines = TextFile.rawLines(text)
         if let columns = UserColumns.find(in: lines, path: path, needsPassword: false) {
@@ -100,7 +107,9 @@ package struct UserFile: Sendable {
     ) throws(PolicyFileError) {
         for line in try TextFile.entries(text, path: path) {
             guard let (name, password) = line.text.cut(at: ":") else {
-                throw line.error("has no 'user:' before the password", "write user:password")
+                throw line.error(
+                    "has no 'user:' before the password",
+                    "write user:password; CSV needs a header such as user,password")
             }
             let credential = try ImportedCredential(
                 password: password.trimmed, salt: "", terms, line)
@@ -186,7 +195,7 @@ package struct UserFile: Sendable {
         _ login: String, _ credential: ImportedCredential, in named: TenantName? = nil
     ) -> User {
         let given = named ?? tenant
-        let parts = given == nil ? TenantName.split(login) : nil
+        let parts = given == nil && splitsNames ? TenantName.split(login) : nil
         return User(
             tenant: given ?? parts?.tenant, name: ExactName(parts?.user ?? login),
             credential: credential)

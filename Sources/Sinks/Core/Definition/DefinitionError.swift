@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// Why the definition of a sink or source is refused.
