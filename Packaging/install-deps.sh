@@ -8,6 +8,7 @@
 #   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
+#   Packaging/install-deps.sh --slow-examples  also those of `make slow-examples`
 #   Packaging/install-deps.sh --bench    also valgrind and strace, with which `make bench-check` counts
 #   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
 #   Packaging/install-deps.sh --console  also the browser that `make console-test` drives
@@ -73,9 +74,19 @@ if [ "${1:-}" = "--monitoring" ]; then
     need_command openssl openssl
 fi
 
-if [ "${1:-}" = "--examples" ]; then
+if [ "${1:-}" = "--examples" ] || [ "${1:-}" = "--slow-examples" ]; then
+    PATH="$PATH:/usr/sbin:/sbin"
     need_command curl curl
     need_command openssl openssl
+    need_command ip iproute2
+    need_command mosquitto_passwd mosquitto
+fi
+
+if [ "${1:-}" = "--slow-examples" ]; then
+    for program in chromium haproxy nginx npm prometheus; do need_command "$program" "$program"; done
+    need_command javac default-jdk-headless
+    need_command mvn maven
+    python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
 fi
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
 [ "${1:-}" != "--bench" ] || need_command strace strace

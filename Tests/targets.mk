@@ -308,7 +308,16 @@ power-cuts: deps ## discard the unsynced writes of a node under random clients [
 	$(call build,check-history)
 	Tests/PowerCut/run.sh $(ROUNDS)
 
-examples: ## as root: run the shell examples of README.md and the manual; skipped otherwise
+manual-check: ## check the links, size and markup of the manual
+	python3 -B -m unittest discover --start-directory Tests/System/Examples
+
+examples: manual-check ## as root: run the shell examples of README.md and the manual; skipped otherwise
 	Packaging/install-deps.sh --examples
 	$(call build,apus)
-	Tests/System/Examples/run_examples.py $(PROGRAMS)/apus
+	python3 -B Tests/System/Examples/run_examples.py $(PROGRAMS)/apus $(ARGS)
+
+slow-examples: ## as root: run the examples that take long, or need client libraries, proxies or Prometheus
+	Packaging/install-deps.sh --slow-examples
+	$(call build,apus)
+	$(call build,apus-perf)
+	python3 -B Tests/System/Examples/run_examples.py $(PROGRAMS)/apus --slow $(ARGS)

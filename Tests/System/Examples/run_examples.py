@@ -1,53 +1,63 @@
 #!/usr/bin/env python3
 """Runs the shell examples of the manual as a reader would paste them, and checks the output that the pages show.
 
-Each page gets a network namespace, a temporary directory and one bash process, which runs the page's `sh` blocks in
+Each procedure gets a network namespace, a temporary directory and one bash process, which runs its `sh` blocks in
 order. Every command must succeed. A `text` block that follows an `sh` block in the same section is its whole output,
 standard error included. In that block, `...` stands for any text within a line, and a line of only `...` stands for
 any number of lines.
 
-A comment on the line before an `sh` block changes how the block is run:
+A page is one procedure, unless a comment begins another. The other comments stand on the line before a block:
 
+    <!-- setup: PAGE#SECTION -->        begins a procedure with that page's examples, up to the end of that section
     <!-- example: fails -->             at least one command must fail
     <!-- example: own terminal -->      runs in a second shell and keeps running; the page must show its output
-    <!-- not an example: REASON -->     is not run
+    <!-- example: downloads -->         installs a library, so it gets the caller's network and environment
+    <!-- file: NAME -->                 is saved as that file
+    <!-- not an example: REASON -->     is not run; examples.py lists the valid reasons
+
+Every `yaml` block must be a valid configuration of a node, unless it defines a sink or source.
 
 The temporary directory has the repository's Makefile and a stand-in for `swift`, so `make run` starts the given binary
 and nothing is built or installed. Exits with 1 if an example fails. Without the privilege to create a network
-namespace, it checks only the markup, prints "skipped" and exits with 0.
+namespace, it checks only the YAML, prints "skipped" and exits with 0.
 """
 
 import argparse
 import contextlib
 import ctypes
-import enum
-import fcntl
+import functools
 import os
 import re
 import shlex
 import shutil
 import signal
-import socket
-import struct
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[3]
+import manual
+from examples import Example, Mode, procedures
+from manual import REPOSITORY, Failure
+
 # These pages start from a fresh clone, so they must put `apus` on the PATH themselves.
-FIRST_PAGES = ["README.md", "Docs/Start/QUICK-START.md"]
-PAGES = [*FIRST_PAGES, "Docs/Secure/LOGINS.md", "Docs/Build/API.md", "Docs/Run/TROUBLESHOOTING.md"]
-# Any other language is an error, so that a `bash` or untagged block cannot escape the test.
-OTHER_LANGUAGES = {"text", "yaml", "json"}
-EXAMPLE_SECONDS = 60
+FIRST_PAGES = {"README.md", "INSTALL.md"}
+# These take long, or need more than `install-deps.sh --examples` installs.
+SLOW_PAGES = {"BENCHMARKING.md", "CLIENTS.md", "LOAD-BALANCERS.md", "MONITORING.md", "SCALING.md", "UPGRADING.md"}
+EXAMPLE_SECONDS = 120
 # How long a command in the background may take to finish the output of an example that has returned.
 OUTPUT_SECONDS = 5
-CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP, PR_SET_CHILD_SUBREAPER = 0x40000000, 0x8914, 1, 36
-FENCE = re.compile(r"( *)```(.*)")
+CLONE_NEWNET, PR_SET_CHILD_SUBREAPER = 0x40000000, 36
+SYSTEM_PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
+# A client that connects to the second address does not come from loopback, so Apus treats it as another machine.
+INTERFACES = """link set lo up
+link add lan type veth peer name lan-peer
+address add 192.0.2.1/24 dev lan
+link set lan up
+link set lan-peer up
+"""
 # Bash reports a killed background job whenever it notices, which may be during a later example.
 JOB_NOTICE = re.compile(r"^.*: line \d+: +\d+ Killed .*\n", re.MULTILINE)
 SWIFT_STAND_IN = """#!/bin/sh
@@ -56,91 +66,9 @@ case "$*" in
     *) echo "the stand-in for swift does not support: swift $*" >&2; exit 1 ;;
 esac
 """
-
-
-class Failure(Exception):
-    """A page has wrong markup, or an example does not behave as its page says."""
-
-
-class Mode(enum.Enum):
-    """How a block is run. The value is the text of the comment before it."""
-
-    SUCCEEDS = ""
-    FAILS = "example: fails"
-    OWN_TERMINAL = "example: own terminal"
-    NOT_RUN = "not an example"
-
-
-@dataclass
-class Example:
-    """One `sh` block. `expected` is None if the page shows no output for it."""
-
-    location: str
-    mode: Mode
-    commands: str
-    expected: str | None = None
-
-    def matches(self, output: str) -> bool:
-        if self.expected is None:
-            return True
-        pattern = "".join(
-            r"(?:.*\n)*" if line == "..." else ".*".join(map(re.escape, line.split("..."))) + r"\n"
-            for line in self.expected.splitlines()
-        )
-        return re.fullmatch(pattern, "".join(line.rstrip() + "\n" for line in output.splitlines())) is not None
-
-    def failure(self, problem: str, output: str) -> Failure:
-        parts = [f"{self.location}: {problem}", "--- commands", self.commands]
-        if self.expected is not None:
-            parts += ["--- the page shows", self.expected]
-        return Failure("\n".join(part.rstrip() for part in [*parts, "--- output", output]))
-
-
-def parse_mode(previous_line: str, location: str) -> Mode:
-    comment = re.fullmatch(r"<!-- *(.*?) *-->", previous_line.strip())
-    if not comment:
-        return Mode.SUCCEEDS
-    if re.fullmatch(Mode.NOT_RUN.value + ": .+", comment[1]):
-        return Mode.NOT_RUN
-    if comment[1] in (Mode.FAILS.value, Mode.OWN_TERMINAL.value):
-        return Mode(comment[1])
-    raise Failure(f"{location}: unknown comment '{comment[1]}'; run_examples.py --help lists the valid ones")
-
-
-def read_block(lines: Iterator[tuple[int, str]], indent: str, location: str) -> str:
-    """Consumes the lines up to the closing fence, and returns them without the fence's indentation."""
-    body = ""
-    for _, line in lines:
-        if line.strip() == "```":
-            return body
-        body += line.removeprefix(indent) + "\n"
-    raise Failure(f"{location}: the code block is not closed")
-
-
-def parse_page(page: str) -> list[Example]:
-    examples: list[Example] = []
-    may_be_output, previous_line = False, ""
-    lines = enumerate((REPOSITORY / page).read_text().splitlines(), start=1)
-    for number, line in lines:
-        if fence := FENCE.fullmatch(line):
-            location, language = f"{page}:{number}", fence[2].strip()
-            body = read_block(lines, fence[1], location)
-            if language == "sh":
-                examples.append(Example(location, parse_mode(previous_line, location), body))
-            elif language not in OTHER_LANGUAGES:
-                raise Failure(f"{location}: tag the code block with sh or one of {', '.join(sorted(OTHER_LANGUAGES))}")
-            elif language == "text" and may_be_output:
-                examples[-1].expected = body
-            may_be_output = language == "sh"
-        elif line.startswith("#"):
-            may_be_output = False
-        previous_line = line
-    for example in examples:
-        if example.mode is Mode.OWN_TERMINAL and example.expected is None:
-            raise Failure(f"{example.location}: show the output that tells the reader when to continue")
-    if all(example.mode is Mode.NOT_RUN for example in examples):
-        raise Failure(f"{page}: found no example to run")
-    return examples
+BROWSER_STAND_IN = """#!/bin/sh
+chromium --headless --no-sandbox --disable-background-networking --remote-debugging-port=0 "$1" >browser.log 2>&1 &
+"""
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
@@ -152,13 +80,18 @@ def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
     return True
 
 
-def enter_network_namespace() -> bool:
-    """Gives this process and its children a new loopback interface. Returns False without the privilege."""
-    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
-        return False
-    with socket.socket() as handle:
-        fcntl.ioctl(handle, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
-    return True
+@contextlib.contextmanager
+def network_namespace() -> Iterator[bool]:
+    """The processes that start inside this block get a network of their own. Yields False without the privilege."""
+    with Path("/proc/self/ns/net").open() as original:
+        if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
+            yield False
+            return
+        try:
+            subprocess.run(["ip", "-batch", "-"], input=INTERFACES, text=True, env={"PATH": SYSTEM_PATH}, check=True)
+            yield True
+        finally:
+            ctypes.CDLL(None).setns(original.fileno(), CLONE_NEWNET)
 
 
 def write_program(path: Path, text: str) -> None:
@@ -168,7 +101,7 @@ def write_program(path: Path, text: str) -> None:
 
 
 class Workspace:
-    """A directory that looks like a built clone, and the shells that run one page's examples in it."""
+    """A directory that looks like a built clone, and the shells that run one procedure in it."""
 
     def __init__(self, root: Path, binary: Path, has_apus_on_path: bool) -> None:
         self.root, self.clone = root, root / "clone"
@@ -176,21 +109,35 @@ class Workspace:
         products = self.clone / ".build/release"
         products.mkdir(parents=True)
         (products / "apus").symlink_to(binary)
+        (products / "apus-perf").symlink_to(binary.with_name("apus-perf"))
         (self.clone / "Tests").mkdir()
         for makefile in ["Makefile", "Tests/targets.mk"]:
             shutil.copy(REPOSITORY / makefile, self.clone / makefile)
         write_program(self.clone / "Packaging/install-deps.sh", "#!/bin/sh\n")
         write_program(root / "bin/swift", SWIFT_STAND_IN)
-        folders = [root / "bin", *([products] if has_apus_on_path else []), os.environ["PATH"]]
+        write_program(root / "bin/xdg-open", BROWSER_STAND_IN)
+        folders = [root / "bin", *([products] if has_apus_on_path else []), SYSTEM_PATH]
         # Nothing else is inherited: proxy variables, APUS_ options and make's flags would change the examples.
         self.environment = {"PATH": ":".join(map(str, folders)), "HOME": str(root), "TMPDIR": str(root), "LC_ALL": "C"}
-        self.main_shell = self.open_shell()
+        self.download_shell = self.open_shell(dict(os.environ))
 
-    def open_shell(self) -> subprocess.Popen[bytes]:
+    @functools.cached_property
+    def main_shell(self) -> subprocess.Popen[bytes]:
+        """Starts at the first example, and so inside the network namespace."""
+        return self.open_shell(self.environment)
+
+    def shell_for(self, mode: Mode) -> subprocess.Popen[bytes]:
+        if mode is Mode.DOWNLOADS:
+            assert self.download_shell.stdin is not None
+            self.download_shell.stdin.write(f"cd -P /proc/{self.main_shell.pid}/cwd\n".encode())
+            return self.download_shell
+        return self.open_shell(self.environment) if mode is Mode.OWN_TERMINAL else self.main_shell
+
+    def open_shell(self, environment: dict[str, str]) -> subprocess.Popen[bytes]:
         """Starts bash as the leader of a process group, which then contains everything that the shell starts."""
         shell = subprocess.Popen(
             ["bash"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0,
-            cwd=self.clone, env=self.environment, start_new_session=True)
+            cwd=self.clone, env=environment, start_new_session=True)
         self.shells.append(shell)
         return shell
 
@@ -209,14 +156,15 @@ class Workspace:
         for log in sorted(self.root.glob("*/*.log")):
             print(f"End of {log.name}:", *log.read_text(errors="replace").splitlines()[-15:], sep="\n")
 
-    def run(self, example: Example) -> None:
+    def run(self, example: Example) -> str:
+        """Returns what the example printed."""
         folder = Path(tempfile.mkdtemp(prefix="example-", dir=self.root))
         is_server = example.mode is Mode.OWN_TERMINAL
         commands, failed, done = folder / "commands", folder / "failed", folder / "done"
         output = folder / ("terminal.log" if is_server else "output")
         commands.write_text(example.commands)
         output.touch()
-        shell = self.open_shell() if is_server else self.main_shell
+        shell = self.shell_for(example.mode)
         assert shell.stdin is not None
         # `source` keeps variables, the working directory and background jobs for the next example.
         shell.stdin.write(
@@ -240,29 +188,49 @@ class Workspace:
             raise example.failure("a command failed" if failed.exists() else "no command failed", printed())
         if not wait_until(lambda: example.matches(printed()), OUTPUT_SECONDS):
             raise example.failure("the output differs from the page", printed())
+        return printed()
 
 
-def run_page(page: str, examples: list[Example], binary: Path) -> None:
-    runnable = [example for example in examples if example.mode is not Mode.NOT_RUN]
+def check_configurations(page: Path, binary: Path) -> None:
+    for block in manual.read(page):
+        if isinstance(block, manual.Block) and block.language == "yaml" and not block.text.startswith("name:"):
+            with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+                print(block.text, file=file, flush=True)
+                command = [str(binary), "serve", "--config", file.name, "--print-config"]
+                result = subprocess.run(command, capture_output=True, text=True, env={}, check=False)
+            if result.returncode != 0:
+                raise Failure(f"{block.location}: the configuration is invalid\n{result.stderr}")
+
+
+def run_procedure(page: Path, procedure: list[Example], binary: Path, is_verbose: bool) -> str:
+    """Returns the result in words."""
+    start = time.monotonic()
     with (
         tempfile.TemporaryDirectory(prefix="apus-") as directory,
-        contextlib.closing(Workspace(Path(directory), binary, page not in FIRST_PAGES)) as workspace,
+        contextlib.closing(Workspace(Path(directory), binary, page.name not in FIRST_PAGES)) as workspace,
+        network_namespace() as is_isolated,
     ):
+        if not is_isolated:
+            return "skipped: cannot create a network namespace, which needs root"
         try:
-            for example in runnable:
-                workspace.run(example)
+            for example in procedure:
+                output = workspace.run(example)
+                if is_verbose:
+                    print(f"--- {example.location}, after {time.monotonic() - start:.1f} s\n{output}".rstrip())
         except Failure:
             workspace.print_logs()
             raise
-    compared = sum(example.expected is not None for example in runnable)
-    print(f"{page}: passed: {len(runnable)} run, {compared} with output compared,",
-          f"{len(examples) - len(runnable)} marked as not an example", flush=True)
+    compared = sum(example.expected is not None for example in procedure)
+    return f"passed in {time.monotonic() - start:.0f} s: {len(procedure)} run, {compared} with output compared"
 
 
-def main() -> None:
+def main() -> int:
+    pages = {str(page.relative_to(REPOSITORY)): page for page in manual.user_pages()}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("binary", type=Path, help="the apus program to test")
-    parser.add_argument("--page", action="append", choices=PAGES, help="run only this page; may be repeated")
+    parser.add_argument("binary", type=Path, help="the apus program to test; apus-perf is looked for next to it")
+    parser.add_argument("--page", action="append", choices=pages, metavar="PATH", help="only this page; may repeat")
+    parser.add_argument("--slow", action="store_true", help="run the pages that are otherwise left out")
+    parser.add_argument("--verbose", action="store_true", help="print the output of every example")
     arguments = parser.parse_args()
     if not arguments.binary.is_file() or not os.access(arguments.binary, os.X_OK):
         raise Failure(f"{arguments.binary} is not an executable file; build it with `make build`")
@@ -270,16 +238,20 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: sys.exit(1))
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1), 0, 0, 0)
-    pages = {page: parse_page(page) for page in arguments.page or PAGES}
-    for page, examples in pages.items():
-        if enter_network_namespace():
-            run_page(page, examples, arguments.binary.resolve())
-        else:
-            print(f"{page}: skipped: cannot create a network namespace, which needs root")
+    binary, status = arguments.binary.resolve(), 0
+    for name in arguments.page or [name for name, page in pages.items() if (page.name in SLOW_PAGES) == arguments.slow]:
+        try:
+            check_configurations(pages[name], binary)
+            for procedure in procedures(pages[name]):
+                print(f"{name}: {run_procedure(pages[name], procedure, binary, arguments.verbose)}", flush=True)
+        except Failure as failure:
+            print(f"FAILED: {failure}", flush=True)
+            status = 1
+    return status
 
 
 if __name__ == "__main__":
     try:
-        main()
+        sys.exit(main())
     except (Failure, OSError) as error:
         sys.exit(f"FAILED: {error}")

@@ -1,0 +1,100 @@
+"""Checks the links, the size and the markup of the manual. It needs no build."""
+
+import functools
+import re
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import examples
+import manual
+from manual import REPOSITORY
+
+# For the README and all pages outside Reference and Internals, counted as by `wc -w`.
+GUIDE_WORDS_MAX = 35_000
+MANUAL_PATH = re.compile(r"\bDocs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
+# These tests name pages that do not exist, as bad examples.
+INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
+
+
+@functools.cache
+def sections(page):
+    return {part.section for part in manual.read(page)}
+
+
+def exists(target, section):
+    return target.exists() and (not section or section in sections(target))
+
+
+def links(page):
+    return [(part.location, link) for part in manual.read(page) if isinstance(part, manual.Line) for link in part.links]
+
+
+def broken_links(pages):
+    return [f"{at}: {link}" for page in pages for at, link in links(page) if not exists(*manual.resolve(page, link))]
+
+
+def source_files():
+    folders = [".ci", "CShims", "Docs", "Packaging", "Perf", "Sources", "Tests"]
+    paths = [*REPOSITORY.glob("*"), *(path for folder in folders for path in (REPOSITORY / folder).rglob("*"))]
+    return [path for path in paths if path.is_file() and "__pycache__" not in path.parts]
+
+
+class ManualTests(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+
+    def page(self, text):
+        (self.folder / "page.md").write_text(text)
+        return self.folder / "page.md"
+
+    def test_no_page_has_a_broken_link(self):
+        self.assertEqual(broken_links(path for path in source_files() if path.suffix == ".md"), [])
+
+    def test_installed_pages_link_only_to_installed_files(self):
+        subprocess.run([REPOSITORY / "Packaging/copy-manual.sh", self.folder], check=True)
+        self.assertTrue((self.folder / "Docs/README.md").exists())
+        self.assertFalse((self.folder / "Docs/Internals").exists())
+        self.assertEqual(broken_links(self.folder.rglob("*.md")), [])
+
+    def test_sources_and_packaging_name_only_pages_that_exist(self):
+        missing = [
+            f"{file}: {path}"
+            for file in source_files() if str(file.relative_to(REPOSITORY)) not in INVENTED_PATHS
+            for path in MANUAL_PATH.findall(file.read_text(errors="replace"))
+            if not exists(*manual.resolve(REPOSITORY / "README.md", path))]
+        self.assertEqual(missing, [])
+
+    def test_the_index_lists_every_page(self):
+        index = REPOSITORY / "Docs/README.md"
+        listed = {manual.resolve(index, link)[0] for _, link in links(index)}
+        self.assertEqual([page for page in manual.user_pages() if page not in listed and page.name != index.name], [])
+
+    def test_the_guides_stay_short(self):
+        guides = [page for page in manual.user_pages() if page.parent.name != "Reference"]
+        self.assertLessEqual(sum(len(page.read_text().split()) for page in guides), GUIDE_WORDS_MAX)
+
+    def test_pages_agree_on_file_names_and_on_the_way_to_add_users(self):
+        for page in manual.user_pages():
+            self.assertEqual(re.findall(r"apus\.yml|/etc/apus/keys|order: \[password\]", page.read_text()), [], page)
+
+    def test_every_page_has_valid_markup_for_its_examples(self):
+        for page in manual.user_pages():
+            examples.procedures(page)
+
+    def test_a_missing_file_or_heading_is_a_broken_link(self):
+        page = self.page("# `$SYS` topics\n```sh\n# code\n```\n[a](#sys-topics) [b](page.md#code) [c](x.md) `[d](e)`")
+        self.assertEqual(broken_links([page]), [f"{page}:5: page.md#code", f"{page}:5: x.md"])
+
+    def test_a_setup_repeats_the_examples_up_to_its_section(self):
+        page = self.page("# A\n```sh\na\n```\n# B\n```sh\nb\n```\n# C\n<!-- setup: #a -->\n\n```sh\nc\n```")
+        commands = ["".join(one.commands for one in procedure) for procedure in examples.procedures(page)]
+        self.assertEqual(commands, ["a\nb\n", "a\nc\n"])
+
+    def test_a_block_cannot_escape_being_run(self):
+        for start in ["```bash", "```", "<!-- not an example: slow -->\n```sh", "<!-- setup: #none -->\n\n```sh"]:
+            with self.subTest(start), self.assertRaises(manual.Failure):
+                examples.procedures(self.page(f"{start}\ntrue\n```"))
