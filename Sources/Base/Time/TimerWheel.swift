@@ -32,6 +32,10 @@ package struct DueTimer: Equatable, Sendable {
 /// wheel reads no clock: the time is passed in as an argument. Owned by one loop. It holds at most
 /// 2^31 timers of 32 bytes each. Nodes are stored in chunks that never move, so growing neither
 /// copies them nor leaves behind a hole of half their size.
+///
+/// One slot may hold most of the timers. `advance` therefore moves at most `movesMax`, and the
+/// wheel stays behind the time until further calls have moved the rest. A timer that is scheduled
+/// meanwhile may overtake others of its tick.
 @usableFromInline
 package struct TimerWheel: ~Copyable {
     struct Node {
@@ -55,6 +59,7 @@ package struct TimerWheel: ~Copyable {
     static var tickShift: UInt64 { 20 }
     static var levels: Int { 8 }
     static var dueList: Int { levels * 64 }
+    package static var movesMax: Int { 16_384 }
     private static var chunkShift: Int { 7 }
     private static var chunkSize: Int { 1 << chunkShift }
 
@@ -66,8 +71,11 @@ package struct TimerWheel: ~Copyable {
     private let lists: UnsafeMutablePointer<List>
     /// A bit per slot that has timers.
     private let occupied: UnsafeMutablePointer<UInt64>
-    /// The current tick. Every timer up to and including this tick is due or has been removed.
+    /// The current tick. Every timer up to and including this tick is due, has been removed, or is
+    /// in `unfinishedSlot`.
     private var current: UInt64
+    /// The slot at `current` that `advance` has emptied only in part, or -1.
+    private var unfinishedSlot = -1
     /// The number of timers that are scheduled and have not been popped or cancelled.
     @usableFromInline
     package private(set) var count = 0
@@ -137,25 +145,56 @@ package struct TimerWheel: ~Copyable {
         return true
     }
 
-    /// Moves every timer whose deadline is at or before `now` to the due list.
+    /// Moves the timers whose deadline is at or before `now` to the due list. If some are left,
+    /// `nextDeadline` is in the past.
     @usableFromInline
     package mutating func advance(to now: Instant) {
+        if unfinishedSlot >= 0 { return continueSlot() }
         let target = now.nanoseconds >> Self.tickShift
         // Every occupied slot starts after the current tick.
         guard target > current else { return }
+        var movesLeft = Self.movesMax
         while let (level, position, start) = earliestSlot(), start <= target {
             current = max(current, start)
-            let slot = level * 64 + position
-            var index = lists[slot].head
-            lists[slot] = List(head: -1, tail: -1)
-            occupied[level] &= ~(1 << UInt64(position))
-            while index >= 0 {
-                let next = node(index).pointee.next
-                insertEntry(index)
-                index = next
-            }
+            occupied[level] &= ~(1 &<< UInt64(truncatingIfNeeded: position))
+            guard empty(level &* 64 &+ position, &movesLeft) else { return }
         }
         current = target
+    }
+
+    @inline(never)
+    private mutating func continueSlot() {
+        var movesLeft = Self.movesMax
+        if empty(unfinishedSlot, &movesLeft) { unfinishedSlot = -1 }
+    }
+
+    /// Moves the timers of a slot that time has reached. Returns false if some are left.
+    @inline(__always)
+    private mutating func empty(_ slot: Int, _ movesLeft: inout Int) -> Bool {
+        var index = lists[slot].head
+        while index >= 0 {
+            guard movesLeft > 0 else {
+                lists[slot].head = index
+                node(index).pointee.previous = -1
+                unfinishedSlot = slot
+                return false
+            }
+            movesLeft &-= 1
+            let next = node(index).pointee.next
+            insertEntry(index)
+            index = next
+        }
+        lists[slot] = List(head: -1, tail: -1)
+        return true
+    }
+
+    /// When a timer fires, or nil if it has fired or been cancelled.
+    package func deadline(of id: TimerID) -> Instant? {
+        let index = Int32(truncatingIfNeeded: id.rawValue & 0x7FFF_FFFF)
+        let generation = UInt32(truncatingIfNeeded: id.rawValue >> 32)
+        guard index < highWater, generation & 1 == 1, node(index).pointee.generation == generation
+        else { return nil }
+        return Instant(nanoseconds: node(index).pointee.tick << Self.tickShift)
     }
 
     /// Removes and returns the next due timer, or nil.
@@ -177,7 +216,7 @@ package struct TimerWheel: ~Copyable {
     /// than the earliest timer, but may be earlier if timers must move down a level.
     @usableFromInline
     package var nextDeadline: Instant {
-        if hasDue { return Instant(nanoseconds: current << Self.tickShift) }
+        if hasDue || unfinishedSlot >= 0 { return Instant(nanoseconds: current << Self.tickShift) }
         guard let (_, _, start) = earliestSlot() else { return .distantFuture }
         return Instant(nanoseconds: start << Self.tickShift)
     }
