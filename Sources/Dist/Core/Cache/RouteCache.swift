@@ -93,6 +93,8 @@ package struct RouteCache: ~Copyable {
     /// Comparing a topic with more wildcard patches than this costs more than resolving it locally.
     static var localCatchUpMax: UInt64 { 16 }
 
+    private static var droppedAtOnceMax: Int { 8_192 }
+
     package let own: WorkerAddress
     let limits: RouteCacheLimits
     @usableFromInline let hasher: TableHash
@@ -346,15 +348,20 @@ package struct RouteCache: ~Copyable {
         if entry != 0, state(entry) == Entry.ready { drop(entry) }
     }
 
-    /// Drops every plan. Open queries are not affected.
+    /// Drops every plan. A large cache acts as if it had missed wildcard patches instead: each plan
+    /// is dropped at its next use, and open queries may restart.
     package mutating func dropPlans() {
+        metrics.clears += 1
+        guard index.count <= Self.droppedAtOnceMax else {
+            wildcardSequence += Self.ringSize + 1
+            return
+        }
         var ready: [UInt32] = []
         for position in 0..<index.slotCount {
             let entry = index.handle(at: position)
             if entry != 0, state(entry) == Entry.ready { ready.append(entry) }
         }
         for entry in ready { drop(entry) }
-        metrics.clears += 1
     }
 
     /// Advances the CLOCK hand and evicts entries until there is room. Pending entries are never

@@ -275,9 +275,21 @@ extension RouteTable {
     ) -> (looked: Int, removed: UInt32) {
         var looked = 0
         var doomed: [UInt32] = []
-        setForEach(head.pointee) { block in
-            looked += 1
-            if !onlyFenced || isFenced(block) { doomed.append(block) }
+        let isTable = head.pointee & Self.tableBit != 0
+        if onlyFenced, item.groupKind == nil, isTable,
+            Int(word(head.pointee & ~Self.tableBit, 0)) > addresses.entries.count
+        {
+            // A filter may have millions of persistent receivers, but only one route per worker.
+            for (id, entry) in addresses.entries.enumerated() where entry.isFenced {
+                let block = findTransient(head.pointee, UInt16(id))
+                if block != 0 { doomed.append(block) }
+            }
+            looked = addresses.entries.count
+        } else {
+            setForEach(head.pointee) { block in
+                looked += 1
+                if !onlyFenced || isFenced(block) { doomed.append(block) }
+            }
         }
         for block in doomed {
             _ = fill(&item, block)

@@ -105,6 +105,10 @@ package enum InboxLimits {
 
     /// The maximum number of sessions that one `applyDue` call processes. The rest remain due.
     package static let dueSessionsPerApply = 256
+    /// The owners or records that a leader scans, and the records whose pending work it retries, in
+    /// one `applyDue` call. Neither affects the replicated state.
+    package static let scannedPerApply = 4_096
+    package static let retriedPerApply = 1_024
     /// The number of sessions and groups of a fenced node after which one sweep step stops. The
     /// step always finishes its current bucket.
     package static let fencedSessionsPerApply = 1024

@@ -343,7 +343,8 @@ extension InboxMachine {
     /// Resends the intents and outbox entries that are still pending after their timeout.
     func retryWork(_ output: MachineOutput) {
         guard time.milliseconds >= workSummary.nextRetry else { return }
-        for index in work {
+        let slice = workSummary.nextRetrySlice(of: work.count)
+        for index in work[slice] {
             guard let extras = sessions[index].pointee.extras else { continue }
             emitOverdueIntents(index, output)
             if !extras.outbox.isEmpty,
@@ -352,6 +353,7 @@ extension InboxMachine {
                 pumpOutboxAgain(index, extras, output)
             }
         }
+        guard slice.lowerBound == 0 else { return }
         workSummary.nextRetry = .max
         scheduleRetry()
     }

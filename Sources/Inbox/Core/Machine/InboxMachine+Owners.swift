@@ -33,7 +33,10 @@ extension InboxMachine {
 
     private func findOwner(_ session: SessionName) -> Int32 {
         guard let tenant = tenants.find(session.tenant) else { return -1 }
-        return session.clientID.withUnsafeBytes { owners.find(tenant, $0) }
+        let owner = session.clientID.withUnsafeBytes { owners.find(tenant, $0) }
+        guard owner >= 0, owners.isLost(owner) else { return owner }
+        remove(owner: owner)
+        return -1
     }
 
     /// Restores the owner of an attached session from the replicated state, which a new leader
@@ -68,13 +71,10 @@ extension InboxMachine {
         _ = addOwner(name, principal: principal, address, token: token, epoch: epoch)
     }
 
-    /// Discards all owners when leadership changes, because only a leader tracks them.
-    func removeAllOwners() {
-        for owner in owners.indices {
-            let tenant = owners[owner].pointee.tenant
-            owners.remove(owner)
-            tenants.release(tenant)
-        }
+    private func remove(owner: Int32) {
+        let tenant = owners[owner].pointee.tenant
+        owners.remove(owner)
+        tenants.release(tenant)
     }
 
     private func own(_ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
@@ -230,9 +230,7 @@ extension InboxMachine {
     /// Releases a client ID and grants it to the next waiting claimant, if any.
     private func release(_ owner: Int32, _ output: MachineOutput) {
         guard let (waiter, hasMore) = owners.nextWaiter(owner) else {
-            let tenant = owners[owner].pointee.tenant
-            owners.remove(owner)
-            return tenants.release(tenant)
+            return remove(owner: owner)
         }
         owners.replace(
             owner, principal: waiter.principal, address: waiter.address, token: waiter.token,
@@ -267,9 +265,8 @@ extension InboxMachine {
         for ticket in owners.removeWaiters(where: { $0.address.node == node }) {
             respond(QueryTicket(ticket), .superseded, output)
         }
-        for owner in owners.indices where owners.address(of: owner).node == node {
-            release(owner, output)
-        }
+        for owner in owners.lose(node) { release(owner, output) }
+        owners.removeLost(&tenants)
     }
 }
 

@@ -197,11 +197,16 @@ extension InboxMachine {
         }
     }
 
-    /// Restarts the reads that a split or a leader change has interrupted.
-    func restartReads(_ output: MachineOutput) {
-        mustRestartReads = false
-        sessions.forEach { index in
-            if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
+    /// Runs one step of restarting the reads that a split or a leader change has interrupted.
+    func restartReads(from start: Int, _ output: MachineOutput) {
+        var left = InboxLimits.scannedPerApply
+        restartsReadsAt = sessions.firstOccupiedBucket(from: start)
+        while left > 0, let bucket = restartsReadsAt {
+            sessions.forEach(inBucket: bucket) { index in
+                left -= 1
+                if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
+            }
+            restartsReadsAt = sessions.firstOccupiedBucket(from: bucket + 1)
         }
     }
 

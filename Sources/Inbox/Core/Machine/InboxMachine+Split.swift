@@ -144,7 +144,7 @@ extension InboxMachine {
         cancelGroupRead(index)
         if let queue = sessions[index].pointee.queue {
             queue.paged?.loading = .idle
-            right.mustRestartReads = right.leaderTerm != nil
+            right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }
         moveBodies(index, move)
         let count = UInt64(sessions[index].pointee.subscriptionCount)

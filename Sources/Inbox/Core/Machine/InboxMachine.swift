@@ -72,8 +72,9 @@ package final class InboxMachine: RangeMachine {
     /// The records that are waiting to start a read, from index `nextPump` on; see `pumpWaiting`.
     var waitingPumps: [SessionParts] = []
     var nextPump = 0
-    /// Leader only: reads for queues were interrupted, and the next `applyDue` restarts them.
-    var mustRestartReads = false
+    /// Leader only: reads for queues were interrupted, and the next `applyDue` restarts them from
+    /// this bucket on.
+    var restartsReadsAt: Int?
     /// Scratch state for `load`.
     var loading = LoadPosition()
     var split = InboxSplit()
@@ -152,11 +153,12 @@ package final class InboxMachine: RangeMachine {
         processDue(position, output)
         sweepFences(position, output)
         if position.isLeader { retryWork(output) }
-        if position.isLeader, mustRestartReads { restartReads(output) }
+        if position.isLeader, let bucket = restartsReadsAt { restartReads(from: bucket, output) }
+        owners.removeLost(&tenants)
     }
 
     package var nextDue: WallTime {
-        if !fences.isEmpty || mustRestartReads { return .zero }
+        if !fences.isEmpty || restartsReadsAt != nil || owners.mayHaveLost { return .zero }
         let timer = sessions.firstScheduled?.due ?? .max
         return WallTime(milliseconds: leaderTerm == nil ? timer : min(timer, workSummary.nextRetry))
     }
@@ -257,18 +259,18 @@ package final class InboxMachine: RangeMachine {
         bodies.finishLoading()
         (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
-        mustRestartReads = false
-        removeAllOwners()
+        restartsReadsAt = nil
+        owners.removeAll(&tenants)
         owners.earlyPushes.sendAll(output.sendBuffer)
         if let position { owners.earlyPushes.ledTerm = position.term }
-        sessions.forEach { dropVolatileState(of: $0) }
+        if leaderTerm != nil { sessions.forEach { dropVolatileState(of: $0) } }
         leaderTerm = position?.term
         workSummary = WorkSummary()
         guard let position else { return }
         time = max(time, position.time)
         for session in work { emitWork(session, output) }
         scheduleRetry()
-        restartReads(output)
+        restartReads(from: 0, output)
     }
 
     /// Advances range time to the timestamp of a log position.

@@ -1,87 +1,35 @@
 import Base
 
-/// A hash table from externally stored keys to 32-bit indices. It uses open addressing with linear
-/// probing.
-///
-/// ```
-///   slot: tag u32 | index + 1 u32        0 = free
-/// ```
-/// Removal shifts later slots back, so there are no tombstones. The caller compares the keys. Each
-/// slot takes eight bytes, and the table is at most three quarters full.
+/// A hash table from externally stored keys to the indices of a slab. The caller compares the keys.
 struct IndexTable: ~Copyable {
-    private var slots: UnsafeMutablePointer<UInt64>
-    private var mask: Int
-    private(set) var count = 0
+    /// A handle is an index plus one.
+    private var table = HandleTable()
 
-    init() {
-        slots = .allocate(capacity: 16)
-        slots.initialize(repeating: 0, count: 16)
-        mask = 15
-    }
-
-    deinit { slots.deallocate() }
+    init() {}
 
     /// The index with this tag that `isMatch` accepts, or -1.
     @inline(__always)
     func find(_ tag: UInt32, _ isMatch: (Int32) -> Bool) -> Int32 {
-        var position = Int(tag) & mask
-        while slots[position] != 0 {
-            let slot = slots[position]
-            if UInt32(truncatingIfNeeded: slot >> 32) == tag {
-                let index = Int32(truncatingIfNeeded: slot & 0xFFFF_FFFF) &- 1
-                if isMatch(index) { return index }
-            }
-            position = (position &+ 1) & mask
+        var position = Int(tag)
+        while true {
+            let index = Int32(bitPattern: table.candidate(tag, &position)) &- 1
+            if index < 0 || isMatch(index) { return index }
         }
-        return -1
     }
 
     /// Adds an index, which must not be in the table.
     mutating func insert(_ tag: UInt32, _ index: Int32) {
-        if (count + 1) * 4 > (mask + 1) * 3 { grow() }
-        insertEntry(UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1)))
-        count += 1
-    }
-
-    private mutating func insertEntry(_ slot: UInt64) {
-        var position = Int(slot >> 32) & mask
-        while slots[position] != 0 { position = (position &+ 1) & mask }
-        slots[position] = slot
-    }
-
-    private mutating func grow() {
-        let old = slots
-        let oldCount = mask + 1
-        mask = oldCount * 2 - 1
-        slots = .allocate(capacity: oldCount * 2)
-        slots.initialize(repeating: 0, count: oldCount * 2)
-        for position in 0..<oldCount where old[position] != 0 { insertEntry(old[position]) }
-        old.deallocate()
+        table.insert(tag, UInt32(bitPattern: index &+ 1))
     }
 
     /// Removes an index, which must be in the table.
     mutating func remove(_ tag: UInt32, _ index: Int32) {
-        let slot = UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1))
-        var hole = Int(tag) & mask
-        while slots[hole] != slot {
-            invariant(slots[hole] != 0, "index \(index) is not in the table")
-            hole = (hole &+ 1) & mask
-        }
-        var next = (hole &+ 1) & mask
-        while slots[next] != 0 {
-            let home = Int(slots[next] >> 32) & mask
-            if (next &- home) & mask >= (next &- hole) & mask {
-                slots[hole] = slots[next]
-                hole = next
-            }
-            next = (next &+ 1) & mask
-        }
-        slots[hole] = 0
-        count -= 1
+        let wasPresent = table.remove(tag, UInt32(bitPattern: index &+ 1))
+        invariant(wasPresent, "index \(index) is not in the table")
     }
 
     /// The allocated size in bytes.
-    var byteCount: Int { (mask + 1) * 8 }
+    var byteCount: Int { table.byteCount }
 }
 
 /// Interns tenant names as small reference-counted numbers. Sessions and owners store the number.
@@ -130,8 +78,8 @@ struct TenantTable: ~Copyable {
         return number
     }
 
-    mutating func release(_ tenant: UInt32) {
-        users[Int(tenant)] -= 1
+    mutating func release(_ tenant: UInt32, count: Int32 = 1) {
+        users[Int(tenant)] -= count
         guard users[Int(tenant)] == 0 else { return }
         names[Int(tenant)].withUnsafeBytes { table.remove(tag($0), Int32(tenant)) }
         names[Int(tenant)] = []

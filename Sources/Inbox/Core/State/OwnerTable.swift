@@ -13,6 +13,9 @@ import KV
 /// has released the ID. The wait queue is bounded by `InboxLimits.claimsWaitingMax`, and a
 /// displaced claimant is notified. Each owner takes about 45 bytes, plus its client ID and
 /// principal, which are stored together in an arena.
+///
+/// The owners on a fenced node are *lost*: they own nothing, have no claimants, and are removed in
+/// steps or at their next lookup.
 struct OwnerTable: ~Copyable {
     /// One owner. It is kept to 32 bytes because every connected client needs one.
     struct Owner: BitwiseCopyable {
@@ -44,7 +47,11 @@ struct OwnerTable: ~Copyable {
     private var names = BlockArena()
     private var table = IndexTable()
     private let hash: TableHash
-    private var addresses: [WorkerAddress] = []
+    private var addresses: [(address: WorkerAddress, isLost: Bool)] = []
+    /// The next cell to check for a lost owner. Nil if there is none.
+    private var sweepPosition: Int?
+    /// The number of owners of each tenant, by the tenant's number.
+    private var tenantCounts: [Int32] = []
     /// Which cells are in use, for iteration.
     private var used: [Bool] = []
     /// The waiting claimants, by the index of the current owner. No result may depend on this
@@ -98,7 +105,7 @@ struct OwnerTable: ~Copyable {
     }
 
     func address(of index: Int32) -> WorkerAddress {
-        addresses[Int(slab[pointer: index].pointee.address)]
+        addresses[Int(slab[pointer: index].pointee.address)].address
     }
 
     private func tag(_ tenant: UInt32, _ clientID: UnsafeRawBufferPointer) -> UInt32 {
@@ -126,13 +133,21 @@ struct OwnerTable: ~Copyable {
         table.insert(tag(tenant, clientID), index)
         while used.count <= Int(index) { used.append(false) }
         used[Int(index)] = true
+        while tenantCounts.count <= Int(tenant) { tenantCounts.append(0) }
+        tenantCounts[Int(tenant)] += 1
         return index
     }
 
     private mutating func number(of address: WorkerAddress) -> UInt16 {
-        if let known = addresses.firstIndex(of: address) { return UInt16(known) }
+        if let known = addresses.firstIndex(where: { $0.address == address && !$0.isLost }) {
+            return UInt16(known)
+        }
+        if sweepPosition == nil, let unused = addresses.firstIndex(where: { $0.isLost }) {
+            addresses[unused] = (address, false)
+            return UInt16(unused)
+        }
         invariant(addresses.count < 0xFFFF, "owner table exceeds 65,535 distinct loop addresses")
-        addresses.append(address)
+        addresses.append((address, false))
         return UInt16(addresses.count - 1)
     }
 
@@ -165,7 +180,18 @@ struct OwnerTable: ~Copyable {
         freeName(index)
         lines[index] = nil
         used[Int(index)] = false
-        slab.remove(index)
+        let owner = slab.remove(index)
+        tenantCounts[Int(owner.tenant)] -= 1
+    }
+
+    /// Removes all owners and their references to tenants, without visiting them.
+    mutating func removeAll(_ tenants: inout TenantTable) {
+        for (tenant, count) in tenantCounts.enumerated() where count > 0 {
+            tenants.release(UInt32(tenant), count: count)
+        }
+        let (pushes, hash) = (earlyPushes, hash)
+        self = OwnerTable(hash: hash)
+        earlyPushes = pushes
     }
 
     /// Appends a claimant to the wait queue. Returns the tickets that stop waiting and need a
@@ -207,8 +233,44 @@ struct OwnerTable: ~Copyable {
     /// Every owner's index is below this.
     var cellCount: Int32 { Int32(used.count) }
 
-    func isUsed(_ index: Int32) -> Bool { used[Int(index)] }
+    /// Whether a cell has an owner that is not lost.
+    func isUsed(_ index: Int32) -> Bool {
+        guard used[Int(index)] else { return false }
+        return !isLost(index)
+    }
 
-    /// Indices of all owners.
-    var indices: [Int32] { used.indices.filter { used[$0] }.map { Int32($0) } }
+    // MARK: Fenced nodes
+
+    var mayHaveLost: Bool { sweepPosition != nil }
+
+    func isLost(_ index: Int32) -> Bool {
+        addresses[Int(slab[pointer: index].pointee.address)].isLost
+    }
+
+    /// Marks the owners on a node as lost. Returns those with claimants, which the caller must
+    /// release at once.
+    mutating func lose(_ node: NodeID) -> [Int32] {
+        for number in addresses.indices {
+            guard addresses[number].address.node == node, !addresses[number].isLost else {
+                continue
+            }
+            addresses[number].isLost = true
+            sweepPosition = 0
+        }
+        var claimed: [Int32] = []
+        for index in lines.keys where isLost(index) { claimed.append(index) }
+        return claimed.sorted()
+    }
+
+    /// Runs one step of the removal of lost owners.
+    mutating func removeLost(_ tenants: inout TenantTable) {
+        guard let start = sweepPosition else { return }
+        let end = min(used.count, start + InboxLimits.scannedPerApply)
+        for cell in start..<end {
+            guard used[cell], isLost(Int32(cell)) else { continue }
+            tenants.release(slab[pointer: Int32(cell)].pointee.tenant)
+            remove(Int32(cell))
+        }
+        sweepPosition = end < used.count ? end : nil
+    }
 }

@@ -156,10 +156,10 @@ extension RangeHost {
         do throws(ByteShortage) {
             switch kind {
             case .commands: return try applyCommands(bytes, &reader, from: sender, replica)
-            case .due: applyDue(replica)
+            case .due: return applyDue(replica)
             case .verify: try applyVerify(bytes, &reader, from: sender, replica)
             case .split: try applySplit(bytes, &reader, replica)
-            case .fence: try applyFence(bytes, &reader, replica)
+            case .fence: return try applyFence(bytes, &reader, replica)
             case .begin:
                 let node = NodeID(try reader.readUInt64(bytes))
                 let epoch = LivenessEpoch(try reader.readUInt64(bytes))
@@ -289,22 +289,24 @@ extension RangeHost {
         }
     }
 
-    private func applyDue(_ replica: RangeReplica) {
+    private func applyDue(_ replica: RangeReplica) -> Int {
         replica.isDueProposed = false
         replica.machine.applyDue(at: replica.position, output: output)
-        processOutput(replica)
+        defer { processOutput(replica) }
+        return RangeLimits.commandsPerSweepStep + output.writes.count
     }
 
     /// Fences a node's epochs up to the given one, both in the lane table and in the machine.
     private func applyFence(
         _ bytes: RawSpan, _ reader: inout ByteReader, _ replica: RangeReplica
-    ) throws(ByteShortage) {
+    ) throws(ByteShortage) -> Int {
         let node = NodeID(try reader.readUInt64(bytes))
         let epoch = LivenessEpoch(try reader.readUInt64(bytes))
         replica.lanes.fence(node, through: epoch)
         if node == address.node { homeChanges += 1 }
         let position = replica.position.ofEpochChange(bytes, &reader)
         replica.machine.fence(node, through: epoch, at: position, output: output)
-        processOutput(replica)
+        defer { processOutput(replica) }
+        return RangeLimits.commandsPerSweepStep + output.writes.count
     }
 }

@@ -49,6 +49,9 @@ package enum RangeLimits {
     /// A batch counts against `appliedPerTurn` as at least one command per this many changed pairs,
     /// because a command may have thousands of receivers. Most commands change no more than this.
     package static let changesPerCommand = 4
+    /// A fence or a step of due work counts as this many commands, and one for each changed pair.
+    /// It may scan thousands of records.
+    package static let commandsPerSweepStep = 64
     /// A message to a machine counts against `appliedPerTurn` as one more command per this many
     /// bytes, because it may have thousands of receivers.
     package static let messageBytesPerCommand = 128
