@@ -6,7 +6,7 @@ import Synchronization
 /// a signal handler can safely do almost nothing.
 ///
 /// Only one guard can exist at a time. `cancel` restores the previous handlers.
-final class SignalGuard: Sendable {
+package final class SignalGuard: Sendable {
     /// The handler's end of the socket pair. Stored before the handlers are installed, and read
     /// only by them.
     private static let descriptor = Atomic<Int32>(-1)
@@ -22,7 +22,7 @@ final class SignalGuard: Sendable {
     private let finished = DispatchSemaphore(value: 0)
 
     /// Returns nil if another guard is active or no file descriptor is available.
-    init?(_ signals: [Int32], _ action: @escaping @Sendable (Int32) -> Void) {
+    package init?(_ signals: [Int32], _ action: @escaping @Sendable (Int32) -> Void) {
         guard !Self.isTaken.exchange(true, ordering: .acquiringAndReleasing) else { return nil }
         var ends: [Int32] = [-1, -1]
         guard LocalPair.open(&ends) else {
@@ -62,7 +62,7 @@ final class SignalGuard: Sendable {
     }
 
     /// Removes the guard. Must not be called from within the action.
-    func cancel() {
+    package func cancel() {
         for number in signals {
             guard var old = saved[number] else { continue }
             sigaction(number, &old, nil)

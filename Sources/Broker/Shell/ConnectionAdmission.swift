@@ -6,7 +6,8 @@ import Policy
 /// which connections exceeded the connect rate. Stores nothing unless a listener has per-address
 /// limits.
 struct ConnectionAdmission {
-    private var addresses: [ConnectionID: IPAddress] = [:]
+    /// By the index of the connection.
+    private var addresses: [IPAddress?] = []
     private var tooFast: Set<ConnectionID> = []
     /// Connections that `identify` rejected. Their listener no longer counts them.
     private var uncounted: Set<ConnectionID> = []
@@ -57,7 +58,11 @@ struct ConnectionAdmission {
                 "the address has reached its connection limit",
                 "listeners.NAME.connectionsPerAddress=\(listener.limits.connectionsPerAddress)")
         }
-        if listener.gate.countsAddresses, let peer { addresses[connection] = peer }
+        if listener.gate.countsAddresses, let peer {
+            let index = Int(connection.index)
+            addresses += repeatElement(nil, count: max(0, index + 1 - addresses.count))
+            addresses[index] = peer
+        }
         return nil
     }
 
@@ -65,8 +70,9 @@ struct ConnectionAdmission {
 
     mutating func leave(_ connection: ConnectionID, _ gate: ListenerGate, _ load: NodeLoad) {
         load.leave()
+        let index = Int(connection.index)
+        let address = index < addresses.count ? addresses[index].take() : nil
         if !uncounted.isEmpty, uncounted.remove(connection) != nil { return }
-        let address = addresses.isEmpty ? nil : addresses.removeValue(forKey: connection)
         gate.leave(address)
         if !tooFast.isEmpty { tooFast.remove(connection) }
     }

@@ -9,9 +9,6 @@ import Policy
 /// Owned by one worker. Numbers begin at 1, so a result for token 0 is always ignored. Bounded by
 /// `WorkerLimits.pendingAuthorizationsMax`.
 struct AuthorizationTracker {
-    /// The most sessions of other tenants that the scan passes in one turn.
-    static let skippedPerTurn = 16_384
-
     private var pending: [UInt64: PendingAuthorization] = [:]
     private var lastNumber: UInt64 = 0
     /// The version of the rules that the scan applies, or has applied.
@@ -22,7 +19,7 @@ struct AuthorizationTracker {
     private var passEnd = Int.max
     private var wrapEnd = 0
     /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
-    private var refreshed: Set<Int32> = []
+    private var refreshed = CellSet()
     private var tenants = RestrictedTenants()
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
@@ -86,7 +83,7 @@ struct AuthorizationTracker {
         tenants.add(changed)
         if !isReauthorizing { nextCell = 0 }
         (passEnd, wrapEnd) = (.max, nextCell)
-        refreshed = []
+        refreshed = CellSet()
         isReauthorizing = true
     }
 
@@ -103,19 +100,17 @@ struct AuthorizationTracker {
     /// Records that a session has loaded the current rules before the scan has reached it.
     mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
 
-    /// Returns the index of the next session to check again, or nil at the end of the scan.
-    mutating func nextSession(in sessions: borrowing LocalSessionTable) -> Int32? {
-        while hasCellsLeft(cellCount: sessions.cellCount) {
-            nextCell += 1
-            if sessions.session(at: nextCell - 1) != nil { return Int32(nextCell - 1) }
-        }
-        return nil
+    /// Returns the next cell to check, or nil at the end of the scan.
+    mutating func takeCell(cellCount: Int) -> Int? {
+        guard hasCellsLeft(cellCount: cellCount) else { return nil }
+        nextCell += 1
+        return nextCell - 1
     }
 
     /// Ends this turn's part of the scan.
     mutating func pauseScan(cellCount: Int) {
         isReauthorizing = hasCellsLeft(cellCount: cellCount)
-        if !isReauthorizing { (refreshed, tenants) = ([], RestrictedTenants()) }
+        if !isReauthorizing { (refreshed, tenants) = (CellSet(), RestrictedTenants()) }
     }
 
     /// Whether `nextCell` must be visited. Wraps around at the end of the table.

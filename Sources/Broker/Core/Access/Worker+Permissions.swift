@@ -190,11 +190,10 @@ extension Worker {
         noticeChangedRules()
         guard authorizations.isReauthorizing else { return false }
         var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
-        while budget > 0, skipped < AuthorizationTracker.skippedPerTurn,
-            let index = authorizations.nextSession(in: sessions)
+        while budget > 0, skipped < WorkerLimits.skippedPerTurn,
+            let cell = authorizations.takeCell(cellCount: sessions.cellCount)
         {
-            let session = sessions[index]
-            guard authorizations.concerns(session) else {
+            guard let session = sessions.session(at: cell), authorizations.concerns(session) else {
                 skipped += 1
                 continue
             }

@@ -12,7 +12,7 @@ struct ClusterCoordinator {
     private var lostPeers: Set<NodeID> = []
     /// The last leader of each inbox range that requested an owner resync.
     private var resyncLeaders: [RangeID: (term: UInt64, leader: WorkerAddress)] = [:]
-    var sessionBuckets = SessionBuckets()
+    var ownerScans = OwnerScans()
     /// A proposal to register this node's address is in flight.
     private(set) var isRegistering = false
     /// A proposal to register this node's name is in flight.

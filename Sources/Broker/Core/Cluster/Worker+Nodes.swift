@@ -78,44 +78,30 @@ extension Worker {
                 sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
-        let buckets = InboxKeys.buckets(in: wanted.bounds)
-        for index in 0..<sessions.cellCount {
-            guard let bucket = ownedBucket(at: index), buckets.contains(Int(bucket)),
-                let session = sessions.session(at: index)
-            else { continue }
-            // Skip closing connections. If its peer does not read the remaining output, such a
-            // connection can outlast its ownership of the client ID by a long time.
-            guard session.pointee.phase != .closing else { continue }
-            announce(owner(session), of: session, wanted)
-            // The previous leader may have finished the fan-out of this session's QoS 2 publishes
-            // without reporting the outcome.
-            queryOutcome(session)
-        }
-        for owner in departures.owners { announce(owner, wanted) }
-        regrantGroups(isTimer: false)
+        guard cluster.ownerScans.begin(wanted) else { return }
         client.repeatQueries(to: .inbox, in: wanted.bounds)
-        sendBuffer.send(.ownerResyncDone, to: wanted.leader) { writer in
-            OwnerResyncDone(range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
-                .encode(into: &writer)
-        }
+        _ = continueOwnerScans()
     }
 
-    /// The inbox bucket of the session in a cell, or nil if it has not owned a client ID yet. This
-    /// runs for up to hundreds of thousands of sessions per range, so each is hashed only once.
-    private func ownedBucket(at cell: Int) -> UInt16? {
-        let generation = sessions.generation(at: Int32(cell))
-        guard generation != 0 else { return nil }
-        if let known = cluster.sessionBuckets.bucket(at: cell, generation: generation) {
-            return known
+    /// Announces this turn's share of the owners. Returns true if more remain.
+    func continueOwnerScans() -> Bool {
+        while let step = cluster.ownerScans.next(sessions, tenants, now: now) {
+            switch step {
+            case .announce(let session, let wanted):
+                announce(owner(session), of: session, wanted)
+                // The previous leader may have finished the fan-out of this session's QoS 2
+                // publishes without reporting the outcome.
+                queryOutcome(session)
+            case .finish(let wanted):
+                // These include the connections that closed before the scan reached them.
+                for owner in departures.owners { announce(owner, wanted) }
+                regrantGroups(isTimer: false)
+                let done = OwnerResyncDone(
+                    range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
+                sendBuffer.send(.ownerResyncDone, to: wanted.leader) { done.encode(into: &$0) }
+            }
         }
-        guard let session = sessions.session(at: cell), session.pointee.phase != .closing,
-            session.pointee.ownerEpoch != .none
-        else { return nil }
-        let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
-            KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
-        }
-        cluster.sessionBuckets.record(bucket, at: cell, generation: generation)
-        return bucket
+        return !cluster.ownerScans.isEmpty
     }
 
     private func announce(

@@ -8,8 +8,8 @@ import Policy
 /// session.
 ///
 /// ```
-///   handleConnect -> authenticate (asynchronous) -> admit -> claim (inbox leader)
-///      -> attach, if anything is stored or will be -> finishConnect
+///   handleConnect -> authenticate (asynchronous) -> admit -> the tenant's window
+///      -> claim (inbox leader) -> attach, if anything is stored or will be -> finishConnect
 /// ```
 /// A step that rejects the client does so before the next step begins, so a rejection has no side
 /// effects.
@@ -126,7 +126,33 @@ extension Worker {
             return
         }
         agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
-        claim(session)
+        if input.connecting.isOpen(session.pointee.tenant) { return claim(session) }
+        guard input.connecting.waiterCount < WorkerLimits.connectionsMax else {
+            return rejectAtAdmission(.serverBusy, .connectStorm, session)
+        }
+        session.pointee.transition(.claimSent)
+        pauseInput(session, for: .controlPacket)
+        // Only a read shows that the client has given up.
+        port.resumeInput(session.pointee.connection)
+        input.connecting.wait(session.ref, of: session.pointee.tenant, now: now)
+    }
+
+    /// Continues the CONNECTs that have waited for their tenant's window.
+    ///
+    /// One that has used up two thirds of its time is refused. In a long storm, every CONNECT would
+    /// otherwise start just before its timeout, and none would finish.
+    func resumeConnects() {
+        for _ in 0..<WorkerLimits.connectingMax {
+            guard let ref = input.connecting.next(now: now) else { return }
+            guard let session = find(ref) else { continue }
+            let waited = coldState(session).handshake.nanosecondsSinceRead(at: now)
+            let deadline = timers.deadline(of: session.pointee.timer) ?? .distantFuture
+            if deadline < now + .nanoseconds(waited / 2) {
+                rejectAtAdmission(.serverBusy, .connectStorm, session)
+            } else {
+                claim(session)
+            }
+        }
     }
 
     /// Negotiates the connection's parameters: the values that the client requested, within the
@@ -197,10 +223,12 @@ extension Worker {
                 bindsPrincipal: settings.clientIDBoundToPrincipal,
                 sparesOwner: host.isClustered && sendBuffer.versions.active >= .isolation
                     && session.pointee.cold?.handshake.isTakeover == false))
+        var charge = input.connecting.charge(1, to: session.pointee.tenant)
         let isSent = sendQuery(
-            .inbox, InboxKeys.routingKey(name), .claim(session.ref, name),
+            .inbox, InboxKeys.routingKey(name), .claim(session.ref, name, charge),
             query.encoded)
         if !isSent {
+            input.connecting.release(&charge)
             refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "claim refused")))
@@ -307,6 +335,12 @@ extension Worker {
         }
     }
 
+}
+
+extension EventCause {
+    fileprivate static var connectStorm: EventCause {
+        EventCause("too many clients are connecting at once", "listeners.NAME.connectTimeout")
+    }
 }
 
 extension SeededRandom {

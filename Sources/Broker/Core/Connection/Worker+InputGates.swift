@@ -34,6 +34,7 @@ extension Worker {
     /// Resumes the connections that no longer need to wait. Called at the end of each turn.
     func reviewInputGates() {
         if packetOrder.hasWaiting { resumeOrderedInput() }
+        if input.connecting.hasWaiters { resumeConnects() }
         var left = WorkerLimits.windowResumedPerTurn
         while input.subscribing.hasWaiters, left > 0, let next = input.subscribing.next(now: now) {
             switch next {

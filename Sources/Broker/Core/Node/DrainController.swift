@@ -16,8 +16,8 @@ struct DrainController {
         EventCause("the node is cut off from the cluster's majority")
     }
     static var majorityStops: EventCause { EventCause("the cluster's majority is stopping") }
-    /// The connections closed per turn when the node has lost the majority, or is about to. The
-    /// drain rate does not apply, because the clients get no service while they wait.
+    /// The most connections closed per turn. When the node has lost the majority, or is about to,
+    /// this is the only limit, because the clients get no service while they wait.
     private static let closesPerTurn = 1_024
 
     /// Whether a partition keeps the node from serving.
@@ -35,6 +35,7 @@ struct DrainController {
     /// The next cell of the session table to visit.
     private var cursor = 0
     private var closedInTurn = 0
+    private var skippedInTurn = 0
     /// The client addresses of the other nodes. They are cached, because their source takes a lock.
     private var servers: [String] = []
     private var serversExpireAt = Instant.zero
@@ -114,7 +115,10 @@ struct DrainController {
             guard let session = sessions.session(at: cursor), mayClose(session)
             else {
                 cursor += 1
-                continue
+                skippedInTurn = (skippedInTurn + 1) % WorkerLimits.skippedPerTurn
+                if skippedInTurn > 0 { continue }
+                nextDeadline = now
+                return nil
             }
             guard mayCloseAnother(overload, now: now) else {
                 nextDeadline = now + .milliseconds(10)
@@ -129,11 +133,10 @@ struct DrainController {
     private mutating func mayCloseAnother(_ overload: borrowing OverloadController, now: Instant)
         -> Bool
     {
-        guard service == .closing || !endingKeys.isEmpty else {
-            return overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
-        }
         closedInTurn = (closedInTurn + 1) % Self.closesPerTurn
-        return closedInTurn > 0
+        guard closedInTurn > 0 else { return false }
+        if service == .closing || !endingKeys.isEmpty { return true }
+        return overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
     }
 
     /// A node that keeps running waits for the CONNECT of a new connection, to redirect it.

@@ -6,7 +6,7 @@ import Policy
 ///
 /// Owned by one worker. It keeps a copy of the node's limits and memory pressure, which `refresh`
 /// renews once per turn, so that a publish reads no shared memory. `slowed` has at most one entry
-/// per connection, and at most one timer is set.
+/// per connection, and at most one timer for the memory check is set.
 struct OverloadController: ~Copyable {
     /// The decision about a new client.
     enum Admission {
@@ -32,8 +32,11 @@ struct OverloadController: ~Copyable {
     private var lateUntil = Instant.zero
     /// Whether the start of a lag has been reported, and its end not yet.
     private var isLagReported = false
-    /// Publishers that are paused until the timer fires.
-    private var slowed: [SessionRef] = []
+    /// Publishers that are paused for `PauseReasons.memoryPressure`.
+    var slowed = DelayedList<SessionRef>(
+        delay: WorkerLimits.overloadInterval, kind: .slowedPublishers)
+    /// The cell of the session table at which the search for slow readers continues.
+    private var nextCell = 0
     private var hasTimer = false
 
     init(_ options: WorkerOptions) {
@@ -112,18 +115,14 @@ struct OverloadController: ~Copyable {
         return nodeLoad.acquireClientSlot(limits) ? .admitted : .connectionLimit
     }
 
-    /// Remembers a publisher that was paused for `PauseReasons.memoryPressure`.
-    mutating func slow(_ publisher: SessionRef, _ timers: inout TimerWheel, now: Instant) {
-        slowed.append(publisher)
-        armTimer(&timers, now: now)
+    /// Returns the cells of the session table in rotation.
+    mutating func nextCellToCheck(of cellCount: Int) -> Int {
+        let cell = nextCell < cellCount ? nextCell : 0
+        nextCell = cell + 1
+        return cell
     }
 
-    /// Returns the publishers to resume.
-    mutating func timerFired() -> [SessionRef] {
-        hasTimer = false
-        defer { slowed = [] }
-        return slowed
-    }
+    mutating func timerFired() { hasTimer = false }
 
     mutating func armTimer(_ timers: inout TimerWheel, now: Instant) {
         guard !hasTimer else { return }

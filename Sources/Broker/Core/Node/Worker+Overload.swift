@@ -108,12 +108,8 @@ extension Worker {
     /// whether such a session exists.
     func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
         guard !hasSession, nodeLoad.pressure != .none else { return true }
-        refuseForMemory(session)
-        return false
-    }
-
-    private func refuseForMemory(_ session: SessionHandle) {
         rejectAtAdmission(.serverBusy, .shortOfMemory, session)
+        return false
     }
 
     func rejectAtAdmission(_ code: ReasonCode, _ cause: EventCause, _ session: SessionHandle) {
@@ -164,19 +160,17 @@ extension Worker {
         completePublish(serial, .implementationSpecificError, session)
     }
 
-    /// Pauses a publisher's input until the next memory check.
+    /// Pauses a publisher's input for at most `WorkerLimits.overloadInterval`.
     private func slow(_ session: SessionHandle) {
         guard !session.pointee.pause.isFor(.memoryPressure) else { return }
         pauseInput(session, for: .memoryPressure)
-        overload.slow(session.ref, &timers, now: now)
+        overload.slowed.append(session.ref, &timers, now: now)
     }
 
     // MARK: Under memory pressure
 
     func overloadTimerFired() {
-        for publisher in overload.timerFired() {
-            withSession(publisher) { session in resumeInput(session, from: .memoryPressure) }
-        }
+        overload.timerFired()
         if overload.pressure == .over { shedSlowReaders() }
         if overload.pressure != .none { overload.armTimer(&timers, now: now) }
     }
@@ -184,7 +178,8 @@ extension Worker {
     /// Frees memory by disconnecting clients that do not read their output.
     private func shedSlowReaders() {
         var left = WorkerLimits.shedPerCheck
-        for index in 0..<sessions.cellCount where left > 0 {
+        for _ in 0..<min(sessions.cellCount, WorkerLimits.skippedPerTurn) where left > 0 {
+            let index = overload.nextCellToCheck(of: sessions.cellCount)
             guard let session = sessions.session(at: index), session.pointee.phase == .live,
                 session.pointee.flags.contains(.outputFull)
                     || tenants.queuePolicy(session.pointee.tenant).hasUncheckedBacklog(

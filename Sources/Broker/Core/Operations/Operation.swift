@@ -12,8 +12,8 @@ import Policy
 /// held only on the control path. A connection is identified by a `SessionRef`, which no longer
 /// resolves once the connection has closed.
 enum Operation {
-    case claim(SessionRef, SessionName)
-    case attach(SessionRef)
+    case claim(SessionRef, SessionName, WindowCharge)
+    case attach(SessionRef, WindowCharge)
     case detach
     /// Detaches a closed connection from its session. The client id is released once the inbox has
     /// applied the command.

@@ -8,7 +8,7 @@ import KV
 /// that must not be lost (`RetriedWork.mustNotBeDropped`) may exceed the second limit.
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
-    private var retries: [RetriedWork] = []
+    private var retries = DelayedList<RetriedWork>(delay: WorkerLimits.retryAfter, kind: .retry)
     /// Inserts that `RangeClient` has refused. They fail once their fan-out has counted its legs.
     var refusedInserts: [InsertTask] = []
 
@@ -58,16 +58,11 @@ struct PendingOperations: ~Copyable {
     mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) -> Bool
     {
         guard retries.count < WorkerLimits.retriesMax || work.mustNotBeDropped else { return false }
-        if retries.isEmpty {
-            _ = timers.schedule(
-                at: now + WorkerLimits.retryAfter, token: 0, kind: TimerKind.retry.rawValue)
-        }
-        retries.append(work)
+        retries.append(work, &timers, now: now)
         return true
     }
 
-    mutating func takeRetries() -> [RetriedWork] {
-        defer { retries = [] }
-        return retries
+    mutating func takeRetries(_ timers: inout TimerWheel, now: Instant) -> ArraySlice<RetriedWork> {
+        retries.takeDue(&timers, now: now)
     }
 }

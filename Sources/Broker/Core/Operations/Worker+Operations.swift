@@ -80,9 +80,11 @@ extension Worker {
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
         let isDone = completion.status == .done
         switch operation {
-        case .claim(let ref, let name):
+        case .claim(let ref, let name, var charge):
+            input.connecting.release(&charge)
             handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
-        case .attach(let ref):
+        case .attach(let ref, var charge):
+            input.connecting.release(&charge)
             withSession(ref) { session in
                 guard isDone, let attached = AttachResult.decode(result.array) else {
                     return attachFailed(completion, InboxResult.status(of: result.array), session)

@@ -14,7 +14,7 @@ extension Worker {
     }
 
     func retryAll() {
-        for work in operations.takeRetries() {
+        for work in operations.takeRetries(&timers, now: now) {
             switch work {
             case .returns(let queue):
                 if queue.retry(isUrgent: groupReturns.isOverLimit) {

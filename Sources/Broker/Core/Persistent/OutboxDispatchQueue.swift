@@ -84,39 +84,46 @@ package struct OutboxDispatchQueue {
 /// reach online sessions twice, because QoS 2 delivery deduplicates by packet ID only within a
 /// connection. With the limit in use, that takes millions of publishers.
 package struct OutboxDispatchQueues {
-    private var lanes: [UInt64: OutboxDispatchQueue] = [:]
-    /// Up to this many queues are kept, whether they are idle or not.
+    /// The wills of a dead node fill the table. Each part grows and evicts by itself, so that no
+    /// turn has to visit all queues.
+    private struct Part {
+        var lanes: [UInt64: OutboxDispatchQueue] = [:]
+        /// The count at which idle queues are next evicted. It is twice the number left by the last
+        /// eviction, so that busy queues are not scanned for every message.
+        var evictionThreshold: Int
+    }
+
+    private static var keptPerPartMax: Int { 4_096 }
+
+    private var parts: [Part]
+    /// Up to this many queues are kept in each part, whether they are idle or not.
     private let keptMax: Int
-    /// The count at which idle queues are next evicted. It is twice the number left by the last
-    /// eviction, so that busy queues are not scanned for every message.
-    private var evictionThreshold: Int
     /// The outboxes whose queues resume when the outbox timer fires.
-    private var retries: [UInt64] = []
+    var retries = DelayedList<UInt64>(delay: WorkerLimits.outboxRetryAfter, kind: .outbox)
 
     package init(keptMax: Int) {
-        self.keptMax = keptMax
-        evictionThreshold = keptMax
+        let count = max(1, keptMax / Self.keptPerPartMax)
+        self.keptMax = keptMax / count
+        parts = Array(repeating: Part(evictionThreshold: keptMax / count), count: count)
     }
+
+    private func part(_ identity: UInt64) -> Int { Int(identity % UInt64(parts.count)) }
 
     package subscript(identity: UInt64) -> OutboxDispatchQueue? {
-        get { lanes[identity] }
-        _modify { yield &lanes[identity] }
+        get { parts[part(identity)].lanes[identity] }
+        _modify {
+            let index = part(identity)
+            yield &parts[index].lanes[identity]
+        }
     }
 
-    package mutating func evictIdle() {
-        guard lanes.count >= evictionThreshold else { return }
-        lanes = lanes.filter { !$0.value.unfinished.isEmpty || !$0.value.unknown.isEmpty }
-        evictionThreshold = max(keptMax, lanes.count * 2)
-    }
-
-    /// Returns true if no retry was pending, so that the caller must set the timer.
-    mutating func retryLater(_ identity: UInt64) -> Bool {
-        retries.append(identity)
-        return retries.count == 1
-    }
-
-    mutating func takeRetries() -> [UInt64] {
-        defer { retries = [] }
-        return retries
+    /// Makes room for the queue of an outbox.
+    package mutating func evictIdle(for identity: UInt64 = 0) {
+        let index = part(identity)
+        guard parts[index].lanes.count >= parts[index].evictionThreshold else { return }
+        let busy = parts[index].lanes.filter {
+            !$0.value.unfinished.isEmpty || !$0.value.unknown.isEmpty
+        }
+        parts[index] = Part(lanes: busy, evictionThreshold: max(keptMax, busy.count * 2))
     }
 }

@@ -36,10 +36,12 @@ extension Worker {
                 for: session.pointee.tenant, in: tenants, now: now)
         }
         cold.handshake.queueLimits = command.limits
+        var charge = input.connecting.charge(1, to: session.pointee.tenant)
         let accepted = propose(
-            .inbox, InboxKeys.routingKey(name), .attach(session.ref)
+            .inbox, InboxKeys.routingKey(name), .attach(session.ref, charge)
         ) { InboxCommand.attach(command).encode(into: &$0) }
         guard accepted else {
+            input.connecting.release(&charge)
             refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "attach refused")))

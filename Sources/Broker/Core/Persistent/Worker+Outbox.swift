@@ -37,7 +37,7 @@ extension Worker {
             return
         }
         lane.add(ready)
-        outboxQueues.evictIdle()
+        outboxQueues.evictIdle(for: source.identity)
         outboxQueues[source.identity] = lane
         advanceOutbox(source.identity)
     }
@@ -155,11 +155,7 @@ extension Worker {
         guard let ready = task.ready, outboxQueues[identity]?.origin == task.source.origin,
             outboxQueues[identity]?.putBack(ready) == true
         else { return }
-        // Use one timer for all sources. Separate timers would each retry every source.
-        if outboxQueues.retryLater(identity) {
-            _ = timers.schedule(
-                at: now + WorkerLimits.outboxRetryAfter, token: 0, kind: TimerKind.outbox.rawValue)
-        }
+        outboxQueues.retries.append(identity, &timers, now: now)
     }
 
     /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
@@ -169,7 +165,7 @@ extension Worker {
     }
 
     func retryOutboxes() {
-        let retries = outboxQueues.takeRetries()
+        let retries = outboxQueues.retries.takeDue(&timers, now: now)
         for identity in retries {
             outboxQueues[identity]?.resume()
             advanceOutbox(identity)

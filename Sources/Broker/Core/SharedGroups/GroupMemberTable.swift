@@ -1,17 +1,39 @@
 import Base
 
 /// The sessions of one worker that are members of shared groups, and the timer that renews their
-/// credit. Owned by the worker. At most one timer is set.
+/// credit. Owned by the worker. At most one timer for that is set.
 struct GroupMemberTable {
-    private var members: Set<SessionRef> = []
+    private var members = CellSet()
     private var hasTimer = false
+    /// The timers that continue the pass after a change of ranges, and the periodic pass.
+    private var continuations = [TimerID.none, .none]
 
     var isEmpty: Bool { members.isEmpty }
-    /// Sorted, because the order of a set differs between processes.
-    var sorted: [SessionRef] { members.sorted { $0.index < $1.index } }
 
-    mutating func insert(_ member: SessionRef) { members.insert(member) }
-    mutating func remove(_ member: SessionRef) { members.remove(member) }
+    mutating func insert(_ member: SessionRef) { members.insert(member.index) }
+    mutating func remove(_ member: SessionRef) { members.remove(member.index) }
+
+    /// Returns the members that this turn visits, from the cell `start` on. If more remain, sets a
+    /// timer whose token is twice the next cell, plus one in the periodic pass.
+    mutating func slice(
+        from start: Int, isPeriodic: Bool, _ sessions: borrowing LocalSessionTable,
+        _ timers: inout TimerWheel, now: Instant
+    ) -> [SessionRef] {
+        let pass = isPeriodic ? 1 : 0
+        timers.cancel(continuations[pass])
+        var (found, next): ([SessionRef], Int) = ([], start)
+        while let cell = members.first(from: next) {
+            guard found.count < WorkerLimits.delayedPerTurn else {
+                continuations[pass] = timers.schedule(
+                    at: now + WorkerLimits.sliceInterval, token: UInt64(2 * cell + pass),
+                    kind: TimerKind.groupCreditSlice.rawValue)
+                break
+            }
+            if let session = sessions.session(at: cell) { found.append(session.ref) }
+            next = cell + 1
+        }
+        return found
+    }
 
     mutating func armTimer(_ timers: inout TimerWheel, now: Instant) {
         guard !hasTimer else { return }
@@ -21,5 +43,9 @@ struct GroupMemberTable {
             kind: TimerKind.groupCredit.rawValue)
     }
 
-    mutating func timerFired() { hasTimer = false }
+    /// Returns whether a periodic pass may begin, because the last one has ended.
+    mutating func timerFired(_ timers: borrowing TimerWheel) -> Bool {
+        hasTimer = false
+        return timers.deadline(of: continuations[1]) == nil
+    }
 }

@@ -237,8 +237,9 @@ extension Worker {
 
     /// Resends the credit of every member, because a credit message may have been lost or the
     /// leader may have changed.
-    func regrantGroups(isTimer: Bool) {
-        for ref in groupMembers.sorted {
+    func regrantGroups(isTimer: Bool, from cell: Int = 0) {
+        let slice = groupMembers.slice(from: cell, isPeriodic: isTimer, sessions, &timers, now: now)
+        for ref in slice {
             withSession(ref) { session in
                 // Transferred messages may have expired unsent. The client will never acknowledge
                 // those, so acknowledge them here.

@@ -35,6 +35,10 @@ struct TenantWindows<Waiter> {
     init(limit: Int) { self.limit = limit }
 
     var hasWaiters: Bool { !waiters.isEmpty }
+    var waiterCount: Int { waiters.count }
+
+    /// Whether the tenant may start more work without overtaking a waiter.
+    func isOpen(_ tenant: TenantSlot) -> Bool { hasRoom(tenant) && !waiters.contains(tenant) }
 
     /// Whether the tenant may start more work. That work may exceed the limit.
     func hasRoom(_ tenant: TenantSlot) -> Bool {

@@ -19,6 +19,10 @@ enum TimerKind: UInt32 {
     /// A connection's inbound or outbound bandwidth limit may have tokens again.
     case input = 10
     case output = 11
+    /// Continues resending the credit of group members; see `GroupMemberTable.slice`.
+    case groupCreditSlice = 16
+    /// Resumes the publishers that were paused under memory pressure.
+    case slowedPublishers = 17
     /// Retries the claim of a client id that another user held.
     case claim = 20
     /// PUBACKs of persistent sessions may have waited too long for a write to share.

@@ -29,7 +29,9 @@ extension Worker {
             timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
         }
         timers.advance(to: now)
-        while let due = timers.popDue() {
+        var left = WorkerLimits.timersPerTurn
+        while left > 0, let due = timers.popDue() {
+            left -= 1
             if handleTimer(due) { continue }
             withSession(SessionRef(token: due.token)) { session in
                 session.pointee.timer = .none
@@ -57,8 +59,13 @@ extension Worker {
         case .retry: retryAll()
         case .heldAcknowledgements: heldAcknowledgementsTimerFired()
         case .groupCredit:
-            groupMembers.timerFired()
-            regrantGroups(isTimer: true)
+            if groupMembers.timerFired(timers) { regrantGroups(isTimer: true) }
+        case .groupCreditSlice:
+            regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
+        case .slowedPublishers:
+            for publisher in overload.slowed.takeDue(&timers, now: now) {
+                withSession(publisher) { resumeInput($0, from: .memoryPressure) }
+            }
         case .routeLease: refuseUnleased()
         case .cleanDelays: withSession(SessionRef(token: due.token)) { checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)

@@ -212,12 +212,13 @@ package final class Worker<Port: WorkerPort> {
         }
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         if draining.mayHaveWork { drainSome() }
+        let isAnnouncing = !cluster.ownerScans.isEmpty && continueOwnerScans()
         let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
         let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
         resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
-            || isStoring
+            || isStoring || isAnnouncing
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
         drainCompletions()
@@ -251,7 +252,9 @@ package final class Worker<Port: WorkerPort> {
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
             input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
-            fanOuts.stored.windows.nextDeadline(now: now),
+            min(
+                fanOuts.stored.windows.nextDeadline(now: now),
+                input.connecting.nextDeadline(now: now)),
             min(departures.nextDeadline, host.nextDeadline(now: now, wallTime: wallTime)))
     }
 

@@ -5,6 +5,18 @@ package enum WorkerLimits {
     package static let connectionsMax = 1 << 21
     /// Seconds from accept to CONNACK, handshakes included.
     package static let connectTimeoutSeconds = 20
+    /// The number of one tenant's CONNECTs that may wait for the inbox ranges on a worker. Further
+    /// ones wait in the worker, where they cause no retries and delay no messages or leases.
+    package static let connectingMax = 128
+    /// The work of one turn: timers that fire, elements of a `DelayedList` or group members whose
+    /// credit is resent, and connections that are announced to a new inbox leader.
+    package static let timersPerTurn = 1_024
+    package static let delayedPerTurn = 1_024
+    package static let announcedPerTurn = 2_048
+    /// The cells of the session table that a scan may pass over in one turn.
+    package static let skippedPerTurn = 16_384
+    /// The delay of a timer that continues long work in a later turn.
+    package static let sliceInterval = Duration.microseconds(1)
     /// The number of retries and their interval for a claim on a client id that another user holds.
     /// The id may be about to be released, so the client is rejected only after these retries.
     package static let claimRetriesMax: UInt8 = 10
