@@ -10,7 +10,7 @@ extension DataRequest {
         case .groupQueue(let list):
             "shared group '\(list.pattern.text)' of tenant '\(list.tenant)'"
         case .groups, .disconnectMatching, .disconnect, .expireSessions, .expireRetained,
-            .publishOnce, .publishState:
+            .publishOnce, .publishState, .retained:
             nil
         }
     }

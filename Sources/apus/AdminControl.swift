@@ -18,6 +18,7 @@ final class AdminControl: Sendable {
         var running: [Completion] = []
     }
 
+    let monitor: NodeMonitor
     private let log: ProcessLog
     private let sinks: [any EventSink]
     private let levels: Guarded<LogLevels>
@@ -25,10 +26,13 @@ final class AdminControl: Sendable {
     /// Nil while the node is starting.
     private let node = Guarded<NodeHandle?>(nil)
 
-    init(_ options: Configuration.Log, log: ProcessLog, sinks: [any EventSink]) {
+    init(_ configuration: Configuration, _ assembly: NodeAssembly, log: ProcessLog) {
         self.log = log
-        self.sinks = sinks
-        levels = Guarded(LogLevels(options))
+        sinks = assembly.options.sinks
+        levels = Guarded(LogLevels(configuration.log))
+        monitor = NodeMonitor(
+            configuration, assembly.adminGateway, assembly.certificates, log: log.recent,
+            wallTime: assembly.environment.wallTime)
     }
 
     var forAPI: ProcessControl {

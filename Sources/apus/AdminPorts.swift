@@ -29,7 +29,7 @@ final class AdminPorts: NodeService {
         adminGateway = assembly.adminGateway
         certificates = assembly.certificates
         self.log = log
-        control = AdminControl(configuration.log, log: log, sinks: assembly.options.sinks)
+        control = AdminControl(configuration, assembly, log: log)
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,

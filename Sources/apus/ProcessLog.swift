@@ -1,3 +1,4 @@
+import Admin
 import Base
 import EventLoops
 import FoundationEssentials
@@ -18,6 +19,7 @@ final class ProcessLog: Sendable {
         var suppressed = 0
     }
 
+    let recent = RecentLog()
     private let state: Guarded<State>
     private let format: Configuration.LogFormat
     private let pool: BlockingPool
@@ -37,8 +39,12 @@ final class ProcessLog: Sendable {
         guard state.withLock({ level >= $0.level }) else { return }
         let now = Date()
         let values = format == .json ? fields() : []
-        if pool.submit({ [self] in put(render(level, text, values, at: now)) }) { return }
-        state.withLock { $0.suppressed += 1 }
+        let isQueued = pool.submit { [self] in
+            let milliseconds = UInt64(max(now.timeIntervalSince1970, 0) * 1_000)
+            recent.add(level, text, at: WallTime(milliseconds: milliseconds))
+            put(render(level, text, values, at: now))
+        }
+        if !isQueued { state.withLock { $0.suppressed += 1 } }
     }
 
     /// Waits for up to one second until all queued lines have been written.

@@ -61,6 +61,7 @@ enum Serve {
         StartLines.write(
             log, configuration, report, assembly.certificates.warnings, node.pollerReason,
             descriptorLimit)
+        admin.control.monitor.start(listeners: report.listeners)
         ServeControl(written, node.handle, assembly, admin.control, log, systemd, reload).start()
         if let readyFile { try write(readyFile, report, node, log) }
         systemd.ready()

@@ -1,3 +1,4 @@
+import Admin
 import Base
 import Broker
 import EventLoops
@@ -119,10 +120,13 @@ final class ServeControl: @unchecked Sendable {
         for warning in outcome.warnings { log.write(.warning, "\(warning)") }
         for error in outcome.errors { log.write(.error, "\(error)") }
         if let error = outcome.errors.first {
-            return [assembly.report(.reloadFailed(subject: "configuration", reason: "\(error)"))]
+            let event = assembly.report(.reloadFailed(subject: "configuration", reason: "\(error)"))
+            admin.monitor.reloaded(nil, [event])
+            return [event]
         }
         let fresh = outcome.configuration
         let results = assembly.reload(fresh, node)
+        admin.monitor.reloaded(fresh, results)
         admin.set(fresh.log)
         if let notice = restartNotice(fresh) {
             log.write(.notice, notice)

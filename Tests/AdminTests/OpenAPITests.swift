@@ -238,6 +238,31 @@ struct OpenAPITests {
         Exchange("deleteTenant", 404, ["acme"]),
     ]
 
+    private static let inspectionExchanges: [Exchange] = [
+        Exchange("listSessions", 200, query: "?allTenants=true&details=true"),
+        Exchange("listSessions", 400, query: "?allTenants=true&tenant=a"),
+        Exchange("why", 200, query: "?client=kept&topic=a"),
+        Exchange("why", 200, query: "?client=x"),
+        Exchange("listDrops", 200), Exchange("listRefusals", 200),
+        Exchange("listTenantSettings", 200),
+        Exchange("checkRules", 200, json: #"{"text": "default deny", "try": {"topic": "a"}}"#),
+        Exchange("checkRules", 200, json: #"{"text": "nonsense"}"#),
+        Exchange("checkRules", 400, json: #"{"try": {"topic": "a#"}}"#),
+        Exchange("clusterHistory", 200), Exchange("clusterHistory", 400, query: "?node=7"),
+        Exchange("clusterResources", 200), Exchange("listAlerts", 200),
+        Exchange("listLogLines", 200), Exchange("listLogLines", 400, query: "?level=loud"),
+        Exchange("showConfiguration", 200),
+    ]
+
+    private func startMonitor(_ rig: AdminRig) throws {
+        let (log, time) = (RecentLog(), WallTime(milliseconds: 1_700_000_000_000))
+        log.add(.notice, "started", at: time)
+        NodeMonitor(Configuration(), rig.node.adminGateway, try CertificateStore([]), log: log) {
+            time
+        }
+        .start(listeners: [])
+    }
+
     @Test("operations respond as the document describes")
     func responses() throws {
         let rig = try AdminRig { _ in
@@ -250,6 +275,7 @@ struct OpenAPITests {
                 return table
             }
         }
+        try startMonitor(rig)
         let sinks = try rig.startSinks()
         defer { sinks.stop() }
         let clients = [
@@ -262,9 +288,11 @@ struct OpenAPITests {
         waitUntilOffline(rig)
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
-            for exchange in Self.exchanges + Self.dataExchanges + Self.configurationExchanges
-                + Exchange.ofSinks
-            {
+            let lists = [
+                Self.inspectionExchanges, Self.exchanges, Self.dataExchanges,
+                Self.configurationExchanges, Exchange.ofSinks,
+            ]
+            for exchange in lists.joined() {
                 check(exchange, rig)
                 seen.insert(exchange.operation)
             }

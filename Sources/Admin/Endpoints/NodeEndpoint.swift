@@ -16,6 +16,7 @@ enum NodeEndpoint {
         let name, tenant: String?
         let source: Caller.Source
         let role: APIRole
+        let tenantFromUsername: Bool
     }
 
     private struct Levels: Codable {
@@ -28,7 +29,8 @@ enum NodeEndpoint {
         return .json(
             Identity(
                 name: caller.name.isEmpty ? nil : caller.name, tenant: caller.tenant?.text,
-                source: caller.source, role: caller.role))
+                source: caller.source, role: caller.role,
+                tenantFromUsername: request.inspector.rule.fromUsername))
     }
 
     static func reload(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -11,27 +11,28 @@ enum RetainedEndpoint {
     ]
 
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter", "limit", "cursor")
+        try request.allowQuery("tenant", "filter", "payloads", "limit", "cursor")
         var list = AdminList(tenant: try request.tenant())
         list.pattern = Array((request.query("filter") ?? "#").utf8)
         guard list.pattern.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let limit = try request.limit()
         list.cursor = try PageCursor(request.query("cursor")).inner
-        var items: [AdminRetainedPage.Item] = []
+        let hasPayloads = try request.flag("payloads") == true
+        var (items, bytes) = ([RetainedSummary](), 0)
         for _ in 0..<AdminLimits.queriesPerPage {
             list.limit = limit - items.count
             guard
-                case .retainedPage(let page) = try await request.client.queryOrThrow(
-                    .retainedList(list))
+                case .retained(let page, let cursor) = try await request.client.data(
+                    .retained(list))
             else { throw Problem(.unavailable) }
-            items += page.items
-            list.cursor = page.cursor
-            if page.cursor.isEmpty || items.count >= limit { break }
+            items += page.map { RetainedSummary($0, hasPayload: hasPayloads) }
+            bytes += page.reduce(0) { $0 + $1.recordBytes }
+            list.cursor = cursor
+            let isFull = items.count >= limit || bytes >= DataLimits.retainedBytesPerPage
+            if cursor.isEmpty || isFull { break }
         }
         return .json(
-            Page(
-                items.map(RetainedSummary.init),
-                cursor: list.cursor.isEmpty ? nil : PageCursor(inner: list.cursor)))
+            Page(items, cursor: list.cursor.isEmpty ? nil : PageCursor(inner: list.cursor)))
     }
 
     private static func topic(_ request: AdminRequest) throws(Problem) -> [UInt8] {
@@ -60,12 +61,18 @@ enum RetainedEndpoint {
 
 private struct RetainedSummary: Encodable {
     let topic: String
-    let byteCount: Int
-    let expiresAt: UInt64?
+    let qos: UInt8
+    let byteCount, payloadBytes: Int
+    let publishedAt, expiresAt: UInt64?
+    let payload, payloadBase64: String?
+    let truncated: Bool?
 
-    init(_ item: AdminRetainedPage.Item) {
-        topic = item.topic.text
-        byteCount = Int(item.byteCount)
+    init(_ item: RetainedPreview, hasPayload: Bool) {
+        (topic, qos) = (item.topic.text, item.qos.rawValue)
+        (byteCount, payloadBytes) = (item.recordBytes, item.payloadBytes)
+        let preview = hasPayload ? PayloadPreview(item.payload, of: item.payloadBytes) : nil
+        (payload, payloadBase64, truncated) = (preview?.text, preview?.base64, preview?.truncated)
+        publishedAt = item.publishedAt == 0 ? nil : item.publishedAt
         expiresAt = item.expiresAt == 0 ? nil : item.expiresAt
     }
 }

@@ -15,8 +15,7 @@ enum SessionEndpoint {
     // MARK: Search
 
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        let (sessions, cursor) = try await SessionSearch(request).page()
-        return .json(Page(sessions.map { SessionBody($0) }, cursor: cursor))
+        try await respond(SessionSearch(request), request)
     }
 
     /// Lists the sessions that have a selected subscription, each with those subscriptions.
@@ -26,9 +25,42 @@ enum SessionEndpoint {
         if request.query("filter") == nil, request.query("topic") == nil {
             search.list.search.requireSubscription()
         }
-        let (sessions, cursor) = try await search.page()
-        let items = sessions.map { SessionBody($0, subscriptions: $0.subscriptions) }
-        return .json(Page(items, cursor: cursor))
+        return try await respond(search, request)
+    }
+
+    private static func respond(
+        _ search: SessionSearch, _ request: AdminRequest
+    ) async throws(Problem) -> APIResponse {
+        guard try request.wantsAllTenants() else {
+            let (sessions, cursor) = try await search.page()
+            let found = sessions.map { (search.list.tenant, $0) }
+            return .json(Page(try await bodies(found, search, request), cursor: cursor))
+        }
+        var all = ClusterSessionSearch()
+        try await all.run(search, request)
+        let items = try await bodies(all.found, search, request)
+        return .json(Page(items, cursor: all.cursor, from: all.responses))
+    }
+
+    private static func bodies(
+        _ found: [(tenant: TenantName, session: AdminSession)], _ search: SessionSearch,
+        _ request: AdminRequest
+    ) async throws(Problem) -> [SessionBody] {
+        let hasFilters = search.list.search.listsSubscriptions
+        let bodies = found.map {
+            SessionBody($1, of: $0, subscriptions: hasFilters ? $1.subscriptions : nil)
+        }
+        guard try request.flag("details") == true else { return bodies }
+        // A node that does not respond must not delay the list for each of its clients.
+        let client = request.client.limited(to: AdminClient.diagnosticTime)
+        return try await client.map(Array(found.indices)) { index throws(Problem) -> SessionBody in
+            let (tenant, session) = found[index]
+            let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
+            var (body, owner) = (bodies[index], session.owner)
+            if owner == nil, session.isOnline { owner = try? await find(name, client).owner }
+            if let owner { await addConnection(name, owner, to: &body, client) }
+            return body
+        }
     }
 
     // MARK: Show
@@ -53,15 +85,29 @@ enum SessionEndpoint {
         let name = try name(request)
         let session = try await find(name, request.client)
         let subscriptions = await subscriptions(of: name, session, request.client)
-        var body = SessionBody(session, subscriptions: subscriptions)
-        if let owner = session.owner {
-            let connection = AdminConnectionName(session: name, token: owner.token)
-            let response = await request.client.ask(
-                .connection(connection), .address(owner.address))
-            // The connection may have closed since the lookup. In that case omit its details.
-            if case .connection(let shown) = response { body.add(shown, owner) }
+        var body = SessionBody(session, of: name.tenant, subscriptions: subscriptions)
+        guard let owner = session.owner else { return .json(body) }
+        await addConnection(name, owner, to: &body, request.client)
+        let will = DiagnosticRequest.will(AdminConnectionName(session: name, token: owner.token))
+        if session.hasWill, let outdated = try? await request.client.outdatedNodes(for: will),
+            !outdated.contains(owner.address.node),
+            case .diagnostic(let response) = await request.client.ask(
+                .diagnostic(will), .address(owner.address)),
+            case .will(let shown?) = response.outcome
+        {
+            body.add(shown)
         }
         return .json(body)
+    }
+
+    /// The connection may have closed since the lookup. In that case its details are omitted.
+    private static func addConnection(
+        _ name: AdminSessionName, _ owner: AdminSession.Owner, to body: inout SessionBody,
+        _ client: AdminClient
+    ) async {
+        let connection = AdminConnectionName(session: name, token: owner.token)
+        let response = await client.ask(.connection(connection), .address(owner.address))
+        if case .connection(let shown) = response { body.add(shown, owner) }
     }
 
     /// Returns up to `AdminLimits.pageMax` of the session's subscriptions. If a query fails,

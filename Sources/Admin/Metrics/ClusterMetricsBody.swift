@@ -25,7 +25,7 @@ struct ClusterMetricsBody: Encodable {
 
         init(_ metrics: NodeMetrics, _ names: Names, value: (MetricID) -> UInt64) {
             values = names.mapValues(value)
-            for (number, count) in metrics.loops.flatMap(\.tenants).flatMap(\.drops) {
+            for (number, count) in metrics.drops {
                 if let reason = DropReason(rawValue: number) {
                     drops[reason.name, default: 0] &+= count
                 }

@@ -52,8 +52,10 @@ enum MetricsEndpoint {
         @Sendable func snapshot(of loop: UInt16) async -> MetricsSnapshot? {
             let address = WorkerAddress(node: node, worker: WorkerIndex(loop))
             let response = await client.ask(.snapshot, .address(address), within: client.healthTime)
-            if case .snapshot(let snapshot) = response { return snapshot }
-            return nil
+            guard case .snapshot(var snapshot) = response else { return nil }
+            // Release 0.4.0 includes the bytes of its links.
+            snapshot.sumClientBytes()
+            return snapshot
         }
         guard let first = await snapshot(of: 0) else { return nil }
         let count = max(UInt16(clamping: first[.loops]), 1)

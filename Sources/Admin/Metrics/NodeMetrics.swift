@@ -17,6 +17,11 @@ struct NodeMetrics: Sendable {
         loops.reduce(into: LatencyHistogram()) { $0.merge($1[latency: id]) }
     }
 
+    /// The dropped messages of all tenants, by the number of their reason.
+    var drops: [UInt8: UInt64] {
+        Dictionary(loops.flatMap(\.tenants).flatMap(\.drops).map { ($0, $1) }, uniquingKeysWith: &+)
+    }
+
     /// Sorted by name.
     var tenants: [MetricsSnapshot.Tenant] {
         var tenants: [String: MetricsSnapshot.Tenant] = [:]

@@ -2,8 +2,8 @@ import Policy
 
 /// One operation of the HTTP API, and who may call it.
 ///
-/// Before the handler runs, the server checks the key, its role and the scope. After a handler for
-/// any method but GET has run, the server writes the audit event.
+/// Before the handler runs, the server checks the key, its role and the scope. After a handler that
+/// may change something has run, the server writes the audit event.
 package struct Route: Sendable {
     /// What a route reads or changes.
     package enum Scope: String, Sendable {
@@ -26,6 +26,7 @@ package struct Route: Sendable {
     package let scope: Scope
     /// True if the route needs no API key. Such routes reveal only whether the node is serving.
     package private(set) var isOpen = false
+    private(set) var isAudited: Bool
     let handle: Handler
 
     init(_ method: String, _ path: String, role: APIRole, scope: Scope, _ handle: @escaping Handler)
@@ -35,6 +36,14 @@ package struct Route: Sendable {
         self.role = role
         self.scope = scope
         self.handle = handle
+        isAudited = method != "GET"
+    }
+
+    /// This route as a query that needs a body. It has no audit event.
+    var changingNothing: Route {
+        var route = self
+        route.isAudited = false
+        return route
     }
 
     /// A GET route that needs no API key.

@@ -23,7 +23,7 @@ struct RouteResponder: HTTPResponder {
             response = error.response
             code = error.code
         }
-        if route.method != "GET" {
+        if route.isAudited {
             var event = AuditEvent(
                 method: route.method, target: request.head.path ?? "", status: response.status.code)
             event.key = caller.name

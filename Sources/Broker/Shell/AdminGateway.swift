@@ -34,6 +34,7 @@ package final class AdminGateway: Sendable {
 
     private struct Table {
         var configuration: ConfigurationStore
+        var journals: [JournalEntry.Topic: NodeJournal] = [:]
         var open: [UInt64: Open] = [:]
         var byteCount = 0
         var nextTicket: UInt64 = 1
@@ -58,6 +59,7 @@ package final class AdminGateway: Sendable {
     }
 
     private let table: Guarded<Table>
+    private let access: AccessControl?
     /// The metrics of the node's services.
     package let serviceMetrics = ServiceMetricRegistry(reservedNames: MetricFamily.builtInNames)
     /// Carries the requests of sinks and sources.
@@ -67,8 +69,21 @@ package final class AdminGateway: Sendable {
     package var configuration: ConfigurationStore { table.withLock { $0.configuration } }
 
     /// `configuration` stands in until the node connects its own.
-    package init(configuration: ConfigurationStore = ConfigurationStore()) {
+    package init(
+        configuration: ConfigurationStore = ConfigurationStore(), access: AccessControl? = nil
+    ) {
         table = Guarded(Table(configuration: configuration))
+        self.access = access
+    }
+
+    package var inspector: AccessInspector {
+        access?.inspector ?? AccessInspector(store: configuration)
+    }
+
+    /// The journals that the workers serve to all nodes.
+    package subscript(topic: JournalEntry.Topic) -> NodeJournal? {
+        get { table.withLock { $0.journals[topic] } }
+        set { table.withLock { $0.journals[topic] = newValue } }
     }
 
     package var node: NodeID { table.withLock { $0.node } }

@@ -9,6 +9,7 @@ extension WorkerShell {
         snapshot.listeners = listeners.enumerated().map {
             worker.traffic(ofListener: $0.offset, named: $0.element.name)
         }
+        snapshot.sumClientBytes()
         if let links {
             add(links.counters, to: &snapshot)
             snapshot[.linkBacklogBytes] = UInt64(clamping: links.backlog)

@@ -145,14 +145,16 @@ extension WorkerShell {
         options.adminGateway?.connectors.report(of: queue) ?? []
     }
 
+    func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { options.adminGateway?[topic] }
+
+    var accessInspector: AccessInspector? { options.adminGateway?.inspector }
+
     func fill(_ snapshot: inout MetricsSnapshot) {
         if loop.worker == WorkerIndex(0) { fillNodeCounters(&snapshot) }
         let counters = loop.counters
         snapshot[.turns] = counters.turns
         snapshot[.turnNanosecondsAverage] = counters.turnAverage
         snapshot[.turnNanosecondsLongest] = counters.turnLongest
-        snapshot[.bytesIn] = counters.bytesIn
-        snapshot[.bytesOut] = counters.bytesOut
         snapshot[.reads] = counters.reads
         snapshot[.sends] = counters.sends
         snapshot[.wakes] = counters.wakes

@@ -22,6 +22,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var bans: BanTable
         var warnings: [String]
         var external: ExternalAccess
+        var rules: AccessTable?
 
         init(
             _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
@@ -32,6 +33,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             authenticator =
                 rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
             external = files.external
+            rules = files.rules
             let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
             authoriser = StoredRulesAuthoriser(within: file, store: store)
             options = configuration.authentication
@@ -101,6 +103,20 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
 
     /// Warnings about the files of the last successful load, for the log.
     package var warnings: [String] { parts.withLock { $0.warnings } }
+
+    /// A view of the parts that are in force now.
+    package var inspector: AccessInspector {
+        var inspector = AccessInspector(store: store)
+        inspector.passwords = passwords
+        parts.withLock { parts in
+            inspector.rule = parts.rule
+            inspector.fileRules = parts.rules
+            inspector.fileBans = parts.bans
+            inspector.hasExternalLogins = parts.options.order.contains { $0 == .jwt || $0 == .http }
+            inspector.hasCallback = parts.external.authoriser != nil
+        }
+        return inspector
+    }
 
     /// Applies a changed configuration and reads its files again. If a file is broken, only the
     /// tenant settings, removed users, changed passwords and new bans take effect.

@@ -8,6 +8,8 @@ package final class TenantAccountTable: Sendable {
 
     package init() { accounts = Guarded([:]) }
 
+    package var all: [TenantName: TenantAccount] { accounts.withLock { $0 } }
+
     /// Returns the tenant's account, creating it on the first call.
     package func account(of tenant: TenantName) -> TenantAccount {
         accounts.withLock { accounts in

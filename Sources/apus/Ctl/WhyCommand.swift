@@ -5,15 +5,18 @@ import ArgumentParser
 struct WhyCommand: CtlSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "why",
-        abstract: "Explain whether a client would receive a message, and what was dropped.",
-        discussion: "Nothing is published. The exit code is 0 for every verdict.")
+        abstract: "Explain why a client cannot connect or does not receive a message.",
+        discussion: "Without --topic, it examines only the connection: bans and refused CONNECTs. "
+            + "Nothing is published. The exit code is 0 for every verdict.")
 
     @Option(help: "The client ID of the receiver.") var client: String?
     @Option(help: "The name of a sink, instead of --client.") var sink: String?
-    @Option(help: "The topic of the message, without wildcards.") var topic: String
+    @Option(help: "The topic of the message, without wildcards.") var topic: String?
     @Option(help: "The QoS with which it is published.") var qos = 1
     @Option(help: "The size of its payload in bytes.") var size = 0
     @Option(help: "The client ID of the publisher, to check it too.") var publisher: String?
+    @Option(help: "The client's user name, to check its bans.") var user: String?
+    @Option(help: "The client's IP address, to check its bans.") var address: String?
     @OptionGroup var tenant: TenantOption
     @OptionGroup var options: CtlOptions
 
@@ -21,18 +24,46 @@ struct WhyCommand: CtlSubcommand {
         guard (client == nil) != (sink == nil) else {
             throw CtlError(.usage, "give either --client or --sink")
         }
+        guard topic != nil || (sink ?? publisher) == nil else {
+            throw CtlError(.usage, "--sink and --publisher need --topic")
+        }
         let path = APIPath("why").with([
             "client": client, "topic": topic, "qos": "\(qos)", "size": "\(size)",
-            "publisher": publisher, "sink": sink,
+            "publisher": publisher, "sink": sink, "user": user, "address": address,
         ])
         let response = try api.send(.get, tenant.add(to: path))
         var lines = [response.cell("summary")]
         lines += try response.items("findings").map { "  " + $0.cell("text") }
-        let drops = try response.items("drops")
-        lines += ["", drops.isEmpty ? "No recent drops." : "Recent drops, newest first:"]
-        lines += drops.map { "  \($0.cell("lastAt"))  \($0.cell("reason"))  \($0.cell("text"))" }
-        let nodes = response.cell("unreachableNodes")
-        let notes = nodes == "-" ? [] : ["warning: the drops of node \(nodes) are missing"]
-        return CtlReport(json: response, text: lines.joined(separator: "\n"), notes: notes)
+        if let assumption = response["assumption"]?.text {
+            lines.append("  \(assumption) Change that with --qos and --size.")
+        }
+        lines += Self.refusals(response["refusals"]?.list ?? [])
+        if topic != nil { lines += Self.drops(try response.items("drops")) }
+        return CtlReport(
+            json: response, text: lines.joined(separator: "\n"), notes: Self.notes(response))
+    }
+
+    private static func refusals(_ refusals: [JSONValue]) -> [String] {
+        guard !refusals.isEmpty else { return [] }
+        return ["", "Refused CONNECTs with this client ID, newest first:"]
+            + refusals.map {
+                "  \($0.cell("lastAt"))  \($0.cell("count"))x  from \($0.cell("peer"))  "
+                    + "tenant \($0.cell("tenant"))  user \($0.cell("user"))  \($0.cell("reason"))"
+            }
+    }
+
+    private static func drops(_ drops: [JSONValue]) -> [String] {
+        ["", drops.isEmpty ? "No recent drops." : "Recent drops, newest first:"]
+            + drops.map { "  \($0.cell("lastAt"))  \($0.cell("reason"))  \($0.cell("text"))" }
+    }
+
+    private static func notes(_ response: JSONValue) -> [String] {
+        let causes = [
+            ("unreachableNodes", "did not respond, so its drops and refused CONNECTs are missing"),
+            ("outdatedNodes", "runs an older release, so its refused CONNECTs are missing"),
+        ]
+        return causes.filter { response[$0.0]?.list?.isEmpty == false }.map {
+            "warning: node \(response.cell($0)) \($1)"
+        }
     }
 }

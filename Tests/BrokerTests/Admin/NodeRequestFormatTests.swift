@@ -55,6 +55,9 @@ struct NodeRequestFormatTests {
             .storedSessions(list), .connectedSessions(list), .session(session),
             .connection(connection), .subscriptions(session, skip: 3),
             .connectionSubscriptions(connection, skip: 0), .disconnect(connection),
+            .diagnostic(.recentDrops(HistoryQuery(tenant: nil))), .diagnostic(.will(connection)),
+            .diagnostic(.refusals(HistoryQuery(tenant: .standard))), .data(.retained(list)),
+            .diagnostic(.usage(from: "a", limit: 3)), .diagnostic(.journal(.alerts, from: 7)),
             .data(.groups(list)), .data(.storedQueue(list)), .data(.groupQueue(list)),
             .data(.connectionQueue(list, token: 5)), .data(.disconnectMatching(list, nil)),
             .data(.disconnect(connection, AdminRedirect(isPermanent: true, reference: "b:1883"))),
@@ -129,6 +132,10 @@ struct NodeRequestFormatTests {
             .message(message, expiresAt: 8), .data(.removed(3, cursor: [1])),
             .data(.keyed(.duplicate)),
             .diagnostic(DiagnosticResponse(workers: 2, .findings([Finding("a", .delays, "b")]))),
+            .diagnostic(DiagnosticResponse(workers: 2, .refusals([RecentRefusal()]))),
+            .diagnostic(
+                DiagnosticResponse(
+                    workers: 2, .entries([JournalEntry(time: 1, texts: ["a"], numbers: [2])]))),
             .diagnostic(DiagnosticResponse(workers: 2, .drops([RecentDrop(.expired, at: 5)]))),
             .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])), .session(known),
             .connection(connected),

@@ -87,6 +87,21 @@ struct DropHistoryTests {
         #expect(Self.drops(history, "steady").map(\.count) == [total])
     }
 
+    @Test("another tenant's flood takes neither a tenant's entries nor its samples")
+    func divided() {
+        var history = DropHistory()
+        Self.drop(&history, "early")
+        for second in 1...3 {
+            history.milliseconds += 1_000
+            for number in 0...DiagnosticLimits.dropSamplesPerSecond {
+                Self.drop(&history, "c\(second)-\(number)", tenant: "acme")
+            }
+        }
+        Self.drop(&history, "late")
+        let found = history.drops(HistoryQuery(tenant: .standard)) { _ in .standard }
+        #expect(found.map(\.clientID) == ["late", "early"])
+    }
+
     @Test("drops for another client or in another tenant are not shown")
     func separated() {
         var history = DropHistory()

@@ -107,7 +107,7 @@ class WhyCases:
             self.expect("notDelivered", "noMatchingFilter", words, topic=topic)
 
     def test_invalid_queries(self):
-        for status, query in [(400, "client=a"), (400, "client=&topic=a"), (422, "client=a&topic=a/%23"),
+        for status, query in [(400, "topic=a"), (400, "client=&topic=a"), (422, "client=a&topic=a/%23"),
                               (400, "client=a&topic=a&qos=3"), (400, "client=%00a&topic=a")]:
             self.assertEqual(self.nodes[-1].api("GET", f"/why?{query}").status, status, query)
 
@@ -148,6 +148,28 @@ class WhyCases:
         publisher.publish("a/b", bytes(90))
         publisher.publish("a/b", bytes(91))
         self.assertEqual(self.expect_drop("oversize", "Maximum Packet Size is 100")["count"], 1)
+        result = self.expect("possible", "recentDrops", "Maximum Packet Size is 100")
+        self.assertEqual((result["size"], result["assumption"]), (0, "Assumed: QoS 1 and an empty payload."))
+        listed = self.nodes[-1].api("GET", f"/drops?tenant={self.tenant}").json["items"]
+        self.assertEqual([(one["clientID"], one["reason"]) for one in listed], [("sub", "oversize")])
+
+    def test_wrong_password(self):
+        self.assertEqual(self.node.login("typo", user=f"{self.tenant}/u", password="hunter2"), 0x86)
+        self.expect("notDelivered", "connectRefused", "wrong password", client="typo")
+        done = self.nodes[-1].ctl("why", "--client", "typo")
+        self.assertRegex(done.stdout, r"(?s)A CONNECT was refused.*tenant 'wrong_password': wrong password")
+        self.assertNotIn("hunter2", done.stdout)
+        self.client("typo", "a/b")
+        self.assertNotIn("connectRefused", self.findings(client="typo"))
+
+    def test_banned(self):
+        for ban in [{"client": "pump-7", "reason": "stolen"}, {"user": "u"}, {"network": "203.0.113.0/24"}]:
+            self.nodes[-1].api("POST", f"/bans?tenant={self.tenant}", ban)
+        self.expect("notDelivered", "banned", "'pump-7' is banned in tenant 'banned' (stolen)", client="pump-7")
+        self.expect("notDelivered", "banned", "203.0.113.0/24", address="203.0.113.9")
+        self.assertEqual(self.nodes[-1].login("pump-8", user="banned/u", password="pw"), 0x8A)
+        self.expect("notDelivered", "banned", "The user 'u'", client="pump-8")
+        self.assertEqual(self.nodes[-1].api("GET", "/why?client=pump-8").json["verdict"], "banned")
 
     def test_full_queue(self):
         self.configure(SessionInboxSize=2)

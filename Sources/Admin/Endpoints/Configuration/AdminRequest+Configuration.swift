@@ -37,6 +37,16 @@ extension AdminRequest {
         return text == nil && caller.tenant == nil ? nil : try tenant(named: text)
     }
 
+    /// Whether the query has `allTenants=true`, which excludes `tenant` and the `others`.
+    func wantsAllTenants(without others: String...) throws(Problem) -> Bool {
+        guard try flag("allTenants") == true else { return false }
+        try caller.requireCluster("a list of all tenants")
+        for name in ["tenant"] + others where query(name) != nil {
+            throw .badRequest("queryInvalid", "'allTenants' and '\(name)' are mutually exclusive")
+        }
+        return true
+    }
+
     /// Responds with the page of records that the query selects.
     func page<Record: StoredRecord>(
         of type: Record.Type, in scope: StoredConfiguration.Scope, limitMax: Int = .max,
@@ -151,6 +161,8 @@ struct AppliedChange {
 struct ImportSummary: Encodable {
     let created: Int
     let replaced: Int
+    /// Those of the replaced records that were equal already; nil for none.
+    var unchanged: Int?
     var skipped: Int?
     var warnings: [String]?
 }

@@ -73,6 +73,7 @@ enum BanEndpoint {
         let reason: String?
         let locked: Bool?
         let revision: UInt64
+        var warnings: [String]?
 
         init(_ ban: StoredBan, _ revision: UInt64) {
             switch ban.target {
@@ -120,7 +121,14 @@ enum BanEndpoint {
         request.audit.describe(subject)
         if ban.tenant != nil { ban.isLocked = try await request.locksRecords() }
         let applied = try await request.put(ban, subject)
-        return applied.response(View(ban, applied.revision))
+        var view = View(ban, applied.revision)
+        if let name = body.client ?? body.user, name.contains(where: "*,".contains) {
+            view.warnings = [
+                "'\(name)' is one exact name, not a pattern or a list; write one ban per name, or "
+                    + "a 'deny connect' rule"
+            ]
+        }
+        return applied.response(view)
     }
 
     static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -142,13 +150,16 @@ enum BanEndpoint {
         let items = try request.decode(ImportBody.self).bans
         try Problem.checkImportSize("bans", items.count)
         let locks = try await request.locksRecords()
-        var batch: [StoredChange] = []
+        let stored = request.configurationStore.snapshot
+        var (batch, unchanged) = ([StoredChange](), 0)
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
                 var ban = try item.ban(in: tenant, now: now)
                 ban.isLocked = locks && tenant != nil
-                if ban.until > now { batch.append(try .checkedPut(ban)) }
+                guard ban.until > now else { continue }
+                batch.append(try .checkedPut(ban))
+                if stored.ban(ban.target, in: tenant)?.record.value == ban.value { unchanged += 1 }
             } catch {
                 throw error.about("bans", index)
             }
@@ -156,6 +167,7 @@ enum BanEndpoint {
         request.audit.describe("\(batch.count) bans")
         var summary = try await request.importBatch(batch)
         summary.skipped = items.count - batch.count
+        summary.unchanged = unchanged == 0 ? nil : unchanged
         return .json(summary)
     }
 }

@@ -63,18 +63,13 @@ enum RuleEndpoint {
         try request.allowQuery("tenant")
         let tenant = try request.tenantOrCluster()
         let (body, condition) = (try request.decode(PutBody.self), try request.condition())
-        guard let format = AccessFormat(rawValue: body.format ?? "apus") else {
-            throw .member("format", "one of apus, mosquitto")
-        }
-        var rules = StoredRules(tenant: tenant, format: format, text: body.text)
+        var rules = StoredRules(tenant: tenant, format: try format(body.format), text: body.text)
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
         let caller = request.caller
         let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
-            let put = try StoredChange.checkedPut(rules, if: condition)
-            let table = try? rules.table()
-            try checkCost(table?.comparisonsMax ?? 0, caller)
-            return (put, table?.warnings.messages ?? [])
+            let table = try checkedTable(rules, caller)
+            return (try StoredChange.checkedPut(rules, if: condition), table.warnings.messages)
         }
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {
@@ -83,6 +78,28 @@ enum RuleEndpoint {
         var view = View(rules, applied.revision)
         view.warnings = warnings.isEmpty ? nil : warnings
         return applied.response(view)
+    }
+
+    static func format(_ name: String?) throws(Problem) -> AccessFormat {
+        guard let format = AccessFormat(rawValue: name ?? "apus") else {
+            throw .member("format", "one of apus, mosquitto")
+        }
+        return format
+    }
+
+    /// Parses rules that the caller may store. That is slow; see `SlowWork`.
+    static func checkedTable(_ rules: StoredRules, _ caller: Caller) throws(Problem) -> AccessTable
+    {
+        guard rules.text.utf8.count <= rules.bytesMax, let table = try? rules.table() else {
+            throw .invalidRecord(rules.problem ?? "the rules are not valid")
+        }
+        guard !table.isBlank(path: "rules") else {
+            throw .invalidRecord(
+                "the text has no rules; to deny everything, write 'default deny' in the format apus"
+            )
+        }
+        try checkCost(table.comparisonsMax, caller)
+        return table
     }
 
     /// All tenants share the loops that evaluate rules, so a tenant cannot store slow ones.

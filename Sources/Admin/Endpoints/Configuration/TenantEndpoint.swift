@@ -28,7 +28,9 @@ enum TenantEndpoint {
     private struct View: Encodable {
         let name: String
         let settings: [String: SettingJSON]
-        var effectiveSettings: [String: SettingJSON]?
+        var fileSettings, inheritedSettings, effectiveSettings: [String: SettingJSON]?
+        var source: String?
+        var connections: Int?
         let users: Int
         let bans: Int
         let keys: Int
@@ -54,29 +56,60 @@ enum TenantEndpoint {
             self.init(tenant, found?.record.settings, found?.revision, stored)
         }
 
-        mutating func addEffectiveSettings(_ settings: TenantSettings) {
-            effectiveSettings = SettingJSON.object(
-                SettingTable.rows.map { ($0, $0.read(settings)) })
+        mutating func addSource(_ tenant: TenantName, _ table: TenantTable) {
+            fileSettings = table.configuredOverrides(of: tenant).map {
+                SettingJSON.object($0.listing)
+            }
+            let other = tenant == .standard ? "builtIn" : "implicit"
+            source = revision != nil ? "store" : fileSettings != nil ? "file" : other
+        }
+
+        mutating func addAllSettings(_ tenant: TenantName, _ table: TenantTable) {
+            func object(_ settings: TenantSettings) -> [String: SettingJSON] {
+                SettingJSON.object(SettingTable.rows.map { ($0, $0.read(settings)) })
+            }
+            addSource(tenant, table)
+            inheritedSettings = object(table.inheritedSettings(for: tenant))
+            effectiveSettings = object(table.settings(for: tenant))
         }
     }
 
+    /// Also lists the tenants that nobody has created, if they have a record or a client.
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("limit", "cursor")
-        let (limit, start) = (try request.limit(), try PageCursor(request.query("cursor")).inner)
+        let (limit, cursor) = (try request.limit(), try PageCursor(request.query("cursor")))
+        let start = Array(cursor.inner.prefix(TenantName.maximumByteCount)).text
         let stored = try request.storedConfiguration()
-        let names = request.configurationStore.tenants.snapshot.names
-            .drop { $0.text.utf8.lexicographicallyPrecedes(start) }
+        let table = request.configurationStore.tenants.snapshot
+        let active = try await ActiveTenants(from: start, limit: limit + 1, request.client)
+        let names = stored.tenantsWithRecords(from: start, limit: limit + 1)
+            .union(table.names.drop { $0.text < start }.prefix(limit + 1))
+            .union(active.usage.keys).sorted()
+        let views = names.prefix(limit).map { name in
+            var view = View(name, stored)
+            view.addSource(name, table)
+            view.connections = active.usage[name]?.connections ?? 0
+            return view
+        }
         let next = names.dropFirst(limit).first.map { PageCursor(inner: $0.bytes) }
-        return .json(Page(names.prefix(limit).map { View($0, stored) }, cursor: next))
+        return .json(Page(views, cursor: next, from: active.responses))
     }
 
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let name = try request.tenant(named: request.parameters[0])
-        var view = View(name, try request.storedConfiguration())
-        let tenants = request.configurationStore.tenants
-        guard tenants.isKnown(name) else { throw .notFound("tenant '\(name)'") }
-        view.addEffectiveSettings(tenants.settings(for: name))
+        let stored = try request.storedConfiguration()
+        let table = request.configurationStore.tenants.snapshot
+        // A key from a file is no record, but shows that its tenant is in use.
+        let isOwn = request.caller.tenant != nil && table.admits(name)
+        if !table.isKnown(name), !isOwn,
+            !stored.tenantsWithRecords(from: name.text, limit: 1).contains(name),
+            try await ActiveTenants(from: name.text, limit: 1, request.client).usage[name] == nil
+        {
+            throw .notFound("tenant '\(name)'")
+        }
+        var view = View(name, stored)
+        view.addAllSettings(name, table)
         return .versioned(view, view.revision)
     }
 
@@ -159,7 +192,7 @@ enum TenantEndpoint {
     ) -> APIResponse {
         let store = request.configurationStore
         var view = View(tenant.name, tenant.settings, applied.revision, store.snapshot)
-        view.addEffectiveSettings(store.tenants.settings(for: tenant.name))
+        view.addAllSettings(tenant.name, store.tenants.snapshot)
         let warnings = tenant.settings.check().warnings
         view.warnings = warnings.isEmpty ? nil : warnings
         return applied.response(view)

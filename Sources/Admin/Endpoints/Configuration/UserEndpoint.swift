@@ -45,7 +45,7 @@ enum UserEndpoint {
 
         let created: Int
         let replaced: Int
-        let skipped: Int?
+        let unchanged, skipped: Int?
         let secrets: [Secret]?
         let warnings: [String]?
     }
@@ -100,8 +100,9 @@ enum UserEndpoint {
     }
 
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "prefix", "limit", "cursor")
-        return try request.page(of: StoredUser.self, in: .only(request.tenant())) {
+        try request.allowQuery("tenant", "allTenants", "prefix", "limit", "cursor")
+        let isAll = try request.wantsAllTenants(without: "prefix")
+        return try request.page(of: StoredUser.self, in: isAll ? .all : .only(request.tenant())) {
             View($0.record, $0.revision)
         }
     }
@@ -161,6 +162,10 @@ enum UserEndpoint {
         try await UserCredential.checkVersion(users, request)
         let names = users.prefix(5).map { "\($0.tenant)/\($0.name)" }.joined(separator: " ")
         request.audit.describe("\(users.count) users, beginning with \(names)")
+        let before = request.configurationStore.snapshot
+        let unchanged = users.count {
+            before.user($0.name, in: $0.tenant)?.record.value == $0.value
+        }
         let existed = items.isEmpty ? [] : try await request.change(items.map(\.change))?.existed
         guard let existed else {
             throw Problem(
@@ -170,6 +175,7 @@ enum UserEndpoint {
         return .json(
             ImportView(
                 created: existed.count { !$0 }, replaced: existed.count { $0 },
+                unchanged: unchanged == 0 ? nil : unchanged,
                 skipped: body.keepExisting == true ? body.users.count - items.count : nil,
                 secrets: secrets.isEmpty ? nil : secrets, warnings: warnings(users, request)))
     }
@@ -219,15 +225,24 @@ enum UserEndpoint {
                 "stored users cannot log in at this node; add 'store' to authentication.order on "
                     + "every node and reload")
         }
-        for tenant in Set(users.map(\.tenant)).sorted() where !store.tenants.admits(tenant) {
-            warnings.append(
-                "tenant '\(tenant)' does not exist and tenancy.unknown is refuse; create it with "
-                    + "PUT /api/v1/tenants/\(tenant)")
+        for tenant in Set(users.map(\.tenant)).sorted() where !store.tenants.isKnown(tenant) {
+            if !store.tenants.admits(tenant) {
+                warnings.append(
+                    "tenant '\(tenant)' does not exist and tenancy.unknown is refuse; create it "
+                        + "with PUT /api/v1/tenants/\(tenant)")
+            } else if request.caller.tenant == nil {
+                warnings.append(
+                    "tenant '\(tenant)' was never created, so check its spelling; its clients "
+                        + "exchange no messages with other tenants")
+            }
         }
-        if let user = users.first(where: { $0.name.unicodeScalars.contains("/") }) {
+        if request.inspector.rule.fromUsername,
+            let user = users.first(where: { TenantName.split($0.name) != nil })
+        {
             warnings.append(
                 "'\(user.name)' is a user of tenant '\(user.tenant)', although the name has a "
-                    + "slash; to add a user to another tenant, give the 'tenant' parameter")
+                    + "slash; it must log in as '\(user.tenant)/\(user.name)', unless "
+                    + "tenancy.fromUsername is false")
         }
         if let user = users.first(where: \.password.isWeak) {
             warnings.append("'\(user.name)' has a weak password hash; set the password again")

@@ -9,6 +9,10 @@ enum DataLimits {
     static let concurrency = 12
     /// The number of subscriptions after which a page of subscribers ends.
     static let subscriptionsPerPage = 10_000
+    /// How long a search of all tenants starts further steps before it responds with a cursor.
+    static let searchTime = Duration.seconds(2)
+    /// The size of the retained messages after which a page of them ends.
+    static let retainedBytesPerPage = 32 << 20
     /// How long a bulk change starts further steps before it responds with a cursor.
     static let bulkTime = Duration.seconds(5)
     /// How long a batch starts further messages.

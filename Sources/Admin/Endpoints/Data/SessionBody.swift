@@ -1,19 +1,22 @@
 import Base
 import Broker
 import MQTT
+import Policy
 
 /// A session in a response.
 struct SessionBody: Encodable {
-    private let clientID, user: String
+    private let tenant, clientID, user: String
     private let online, stored, hasWill: Bool
     private var subscriptionCount, queuedMessages: UInt32
     private let queuedBytes: UInt64
     private let sessionExpiryInterval: UInt32?
     private let node, expiresAt, disconnectedAt: UInt64?
     private var connection: ConnectionBody?
+    private var will: JSONValue?
     private let subscriptions: [SubscriptionBody]?
 
-    init(_ session: AdminSession, subscriptions: [AdminSubscription]? = nil) {
+    init(_ session: AdminSession, of tenant: TenantName, subscriptions: [AdminSubscription]?) {
+        self.tenant = tenant.text
         clientID = session.clientID.text
         user = session.user.text
         online = session.isOnline
@@ -27,6 +30,14 @@ struct SessionBody: Encodable {
         expiresAt = session.isOnline || session.expiresAt == 0 ? nil : session.expiresAt
         disconnectedAt = session.offlineSince == 0 ? nil : session.offlineSince
         self.subscriptions = subscriptions?.map { SubscriptionBody($0) }
+    }
+
+    mutating func add(_ shown: WillSummary) {
+        will = [
+            "topic": .text(shown.topic.text), "qos": .integer(Int(shown.qos.rawValue)),
+            "retain": .flag(shown.retain), "payloadBytes": .integer(shown.payloadBytes),
+            "delaySeconds": .integer(Int(shown.delaySeconds)),
+        ]
     }
 
     /// Adds the details that only the session's worker knows.

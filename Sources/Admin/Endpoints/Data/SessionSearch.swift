@@ -8,20 +8,26 @@ import Policy
 /// turn. A search by address visits only the nodes, because the ranges do not know addresses.
 struct SessionSearch: Sendable {
     var list: AdminList
+    var start: PageCursor
+    /// If it is known, the search skips the nodes and ranges where the tenant has nothing.
+    var usage: ActiveTenants.Usage?
     private let client: AdminClient
-    private let start: PageCursor
 
     /// Reads the conditions, the limit and the cursor from the query string.
     init(_ request: AdminRequest) async throws(Problem) {
         try request.allowQuery(
             "tenant", "prefix", "online", "user", "address", "node", "filter", "topic", "limit",
-            "cursor")
+            "cursor", "client", "allTenants", "details")
         list = AdminList(tenant: try request.tenant())
         let reference = request.query("node").map { NodeReference($0) }
         let node = try await reference?.resolve(request.client, code: "queryInvalid")
         try list.select(
-            prefix: request.query("prefix"), user: request.query("user"),
+            prefix: request.query("client") ?? request.query("prefix"), user: request.query("user"),
             address: request.query("address"), node: node, code: "queryInvalid")
+        list.search.isExactID = request.query("client") != nil
+        if list.search.isExactID, request.query("prefix") != nil {
+            throw .badRequest("queryInvalid", "'client' and 'prefix' are mutually exclusive")
+        }
         if let online = try request.flag("online") { list.presence = online ? .online : .offline }
         try list.select(filter: request.query("filter"), topic: request.query("topic"))
         list.limit = try request.limit()
@@ -45,6 +51,9 @@ struct SessionSearch: Sendable {
                 cursor = PageCursor(node: position.node, inner: part.cursor)
             } else if list.presence == .offline {
                 cursor = nil
+            } else if let usage {
+                let later = usage.nodes.filter { node in position.node.map { $0 < node } ?? true }
+                cursor = later.min().map { PageCursor(node: $0, inner: []) }
             } else {
                 cursor = try await client.cursor(after: position.node, list.search)
             }
@@ -59,7 +68,8 @@ struct SessionSearch: Sendable {
         list.cursor = position.inner
         list.limit = limit
         guard let node = position.node else {
-            return list.search.network == nil ? try await stored(list) : AdminSessionPage()
+            let isNeeded = list.search.network == nil && usage?.hasPersistentSessions != false
+            return isNeeded ? try await stored(list) : AdminSessionPage()
         }
         let response = try await client.askWorker(
             .connectedSessions(list), of: node, cursor: list.cursor)

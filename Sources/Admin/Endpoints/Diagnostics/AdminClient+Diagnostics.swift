@@ -1,61 +1,91 @@
 import Base
 import Broker
+import NIOCore
 
-/// The responses of all workers of the cluster to one request.
-struct ClusterResponses: Sendable {
-    var outcomes: [(node: NodeID, outcome: DiagnosticResponse.Outcome)] = []
-    /// The nodes that are not down, and of which a worker did not respond.
-    var unreachable: Set<UInt64> = []
-    var names: [NodeID: String] = [:]
-
-    func contains(_ outcome: DiagnosticResponse.Outcome) -> Bool {
-        outcomes.contains { $0.outcome == outcome }
-    }
-}
-
+/// Sends a `DiagnosticRequest` to many workers.
 extension AdminClient {
     /// How long a worker may take to respond before its node counts as unreachable.
-    private static let diagnosticTime = Duration.seconds(3)
+    static let diagnosticTime = Duration.seconds(3)
 
-    /// Sends the request to every worker of every node that is not down.
+    /// This client with a deadline of at most `time` from now, for all its requests together.
+    func limited(to time: Duration) -> AdminClient {
+        AdminClient(
+            adminGateway: adminGateway, eventLoop: eventLoop,
+            deadline: min(deadline, .now() + .nanoseconds(time.nanoseconds)), healthTime: healthTime
+        )
+    }
+
+    /// Sends the request to every worker of every reachable node that knows it.
     func askEveryWorker(_ request: DiagnosticRequest) async throws(Problem) -> ClusterResponses {
-        guard case .nodes(let nodes) = try await queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
-        var responses = ClusterResponses()
-        for node in nodes where !node.name.isEmpty { responses.names[node.node] = node.name }
-        var others: [WorkerAddress] = []
-        func collect(_ address: WorkerAddress, _ response: DiagnosticResponse?) {
-            if let response {
-                responses.outcomes.append((address.node, response.outcome))
-            } else {
-                responses.unreachable.insert(address.node.rawValue)
-            }
-        }
-        let firsts = nodes.filter { $0.state != .down }.map {
-            WorkerAddress(node: $0.node, worker: WorkerIndex(0))
-        }
-        for (address, response) in zip(firsts, try await ask(request, at: firsts)) {
-            collect(address, response)
-            others += (0..<(response?.workers ?? 0)).dropFirst().map {
-                WorkerAddress(node: address.node, worker: WorkerIndex($0))
-            }
-        }
-        for (address, response) in zip(others, try await ask(request, at: others)) {
-            collect(address, response)
-        }
+        var (responses, firsts) = try await recipients(of: request, only: nil)
+        let others = try await ask(request, at: firsts, &responses)
+        _ = try await ask(request, at: others, &responses)
         guard !responses.outcomes.isEmpty else { throw .busy }
         return responses
     }
 
-    private func ask(
-        _ request: DiagnosticRequest, at addresses: [WorkerAddress]
-    ) async throws(Problem) -> [DiagnosticResponse?] {
-        try await map(addresses) { address throws(Problem) -> DiagnosticResponse? in
-            let response = await ask(
-                .diagnostic(request), .address(address), within: Self.diagnosticTime)
-            guard case .diagnostic(let diagnostic) = response else { return nil }
-            return diagnostic
+    /// Sends a request about a whole node to one worker of each node, or of `node`.
+    func askEveryNode(
+        _ request: DiagnosticRequest, only node: NodeID? = nil
+    ) async throws(Problem) -> ClusterResponses {
+        var (responses, firsts) = try await recipients(of: request, only: node)
+        _ = try await ask(request, at: firsts, &responses)
+        return responses
+    }
+
+    /// The members to which the request must not be sent, because their release is too old.
+    func outdatedNodes(for request: DiagnosticRequest) async throws(Problem) -> Set<NodeID> {
+        guard let required = request.requiredVersion else { return [] }
+        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
+        guard versions.active < required else { return [] }
+        let older = versions.nodes.filter { $0.versions.map { $0.newest < required } ?? true }
+        return Set(older.map(\.node)).subtracting([adminGateway.node])
+    }
+
+    private func recipients(
+        of request: DiagnosticRequest, only wanted: NodeID?
+    ) async throws(Problem) -> (ClusterResponses, [WorkerAddress]) {
+        guard case .nodes(let members) = try await queryOrThrow(.nodes) else {
+            throw Problem(.unavailable)
         }
+        var responses = ClusterResponses(nodes: members.filter { $0.node == wanted ?? $0.node })
+        if let wanted, responses.nodes.isEmpty {
+            throw .badRequest("queryInvalid", "no node has the ID \(wanted.rawValue)")
+        }
+        let outdated = try await outdatedNodes(for: request)
+        var firsts: [WorkerAddress] = []
+        for member in responses.nodes {
+            if !member.isReachable {
+                responses.unreachable.insert(member.node.rawValue)
+            } else if outdated.contains(member.node) {
+                responses.outdated.insert(member.node.rawValue)
+            } else {
+                firsts.append(WorkerAddress(node: member.node, worker: WorkerIndex(0)))
+            }
+        }
+        return (responses, firsts)
+    }
+
+    /// Returns the other workers of the nodes whose first worker has responded.
+    private func ask(
+        _ request: DiagnosticRequest, at addresses: [WorkerAddress],
+        _ responses: inout ClusterResponses
+    ) async throws(Problem) -> [WorkerAddress] {
+        let all = try await map(addresses) { address throws(Problem) -> AdminResponse in
+            await ask(.diagnostic(request), .address(address), within: Self.diagnosticTime)
+        }
+        var others: [WorkerAddress] = []
+        for (address, response) in zip(addresses, all) {
+            guard case .diagnostic(let diagnostic) = response else {
+                responses.unreachable.insert(address.node.rawValue)
+                continue
+            }
+            responses.outcomes.append((address.node, diagnostic.outcome))
+            guard address.worker == WorkerIndex(0) else { continue }
+            others += (0..<diagnostic.workers).dropFirst().map {
+                WorkerAddress(node: address.node, worker: WorkerIndex($0))
+            }
+        }
+        return others
     }
 }

@@ -1,6 +1,5 @@
 import Base
 import Broker
-import FoundationEssentials
 import MQTT
 import NIOCore
 import Policy
@@ -19,6 +18,8 @@ struct DeliveryPrediction {
     private(set) var findings: [Finding] = []
     /// The subscription by which the receiver would get the message.
     private(set) var subscription: AdminSubscription?
+    /// The receiver's session, if it has one.
+    private(set) var session: AdminSession?
 
     init(_ query: WhyQuery, _ request: AdminRequest) {
         self.query = query
@@ -30,7 +31,7 @@ struct DeliveryPrediction {
     /// messages, and the recent drops can still be shown.
     mutating func run() async throws(Problem) {
         for _ in 0..<Self.attemptsMax {
-            (findings, subscription) = ([], nil)
+            (findings, subscription, session) = ([], nil, nil)
             do { return try await predict() } catch {
                 if error.code == "unavailable" || error.code == "unknown" {
                     return add(
@@ -50,7 +51,7 @@ struct DeliveryPrediction {
     }
 
     private mutating func predict() async throws(Problem) {
-        try await check(.none, query.receiver, nil, query.qos)
+        if !query.topic.isEmpty { try await check(.none, query.receiver, nil, query.qos) }
         if let publisher = query.publisher { try await checkPublisher(publisher) }
         guard query.sink == nil else { return }
         guard let session = try await find(query.receiver) else {
@@ -61,7 +62,9 @@ struct DeliveryPrediction {
                     + "persistent session that would queue messages.")
             return try await searchOtherTenants(for: query.receiver)
         }
+        self.session = session
         await describe(session)
+        guard !query.topic.isEmpty else { return }
         let match = SubscriptionMatch(try await subscriptions(of: session), topic: query.topic)
         try await follow(match, session)
     }
@@ -91,7 +94,7 @@ struct DeliveryPrediction {
                 "connected", .none,
                 "\(subject) is connected to node \(node) with a \(kind) session.")
         }
-        let end = Date(timeIntervalSince1970: Double(session.expiresAt / 1_000)).formatted(.iso8601)
+        let end = WallTime(milliseconds: session.expiresAt).utcText
         let expiry = session.expiresAt == 0 ? "does not expire" : "expires at \(end)"
         add("offline", .none, "\(subject) is offline. Its persistent session \(expiry).")
     }
@@ -123,7 +126,9 @@ struct DeliveryPrediction {
         for name: AdminSessionName
     ) async throws(Problem) {
         guard maySeeAllTenants else { return }
-        var tenants: Set<TenantName> = []
+        // After a restart, only the replicas know the tenants of offline sessions.
+        let limit = DiagnosticLimits.tenantsSearched
+        var tenants = Set(try await ActiveTenants(from: "", limit: limit, client).usage.keys)
         for case (_, .tenants(let names)) in try await client.askEveryWorker(.tenants).outcomes {
             tenants.formUnion(names)
         }

@@ -1,6 +1,5 @@
 import Base
 import Broker
-import FoundationEssentials
 import Policy
 
 /// Endpoints that start, read and stop a trace. The workers hold all its state, so each request may
@@ -15,13 +14,13 @@ enum TraceEndpoint {
     private struct StartBody: Decodable {
         let client, topic, address: String?
         let seconds, rate: Int?
-        let payloads: Bool?
+        let payloads, messages: Bool?
     }
 
     private struct StartedBody: Encodable {
         let id: String
         let seconds: UInt16
-        let unreachableNodes: [UInt64]
+        let unreachableNodes, outdatedNodes: [UInt64]
     }
 
     private struct RecordsBody: Encodable {
@@ -35,6 +34,8 @@ enum TraceEndpoint {
         let time, node: UInt64
         let direction, type, clientID, peer, detail: String
         let nodeName, topic, payload, payloadBase64: String?
+        let qos, payloadBytes, count: Int?
+        let retain, truncated: Bool?
 
         init(_ record: TraceRecord, _ node: NodeID, name: String?) {
             nodeName = name
@@ -51,18 +52,26 @@ enum TraceEndpoint {
             peer = record.peer
             detail = CredentialMask.apply(to: record.detail)
             topic = record.topic.isEmpty ? nil : CredentialMask.apply(to: record.topic)
-            let text = record.payload.flatMap { String(validating: $0, as: UTF8.self) }
-            payload = text
-            payloadBase64 =
-                text == nil ? record.payload.map { Data($0).base64EncodedString() } : nil
+            // Every release writes these fields into the detail of a PUBLISH.
+            let words = record.type == "PUBLISH" ? record.detail.split(separator: " ") : []
+            let numbers = ["qos=", "bytes=", "count="].map { name in
+                words.first { $0.hasPrefix(name) }.flatMap { Int($0.dropFirst(name.count)) }
+            }
+            (qos, payloadBytes, count) = (numbers[0], numbers[1], numbers[2])
+            retain = numbers[0] == nil ? nil : words.contains("retain")
+            let preview = record.payload.map { PayloadPreview($0, of: numbers[1] ?? 0) }
+            (payload, payloadBase64) = (preview?.text, preview?.base64)
+            truncated = preview?.truncated
         }
     }
 
     static func start(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         let name = try name(SecureRandom.uint64(), request)
-        let options = try options(try request.decode(StartBody.self))
+        let wanted = try request.decode(StartBody.self)
+        let options = try options(wanted)
         if options.hasPayloads { try request.caller.require(role: .operator) }
-        let responses = try await request.client.askEveryWorker(.startTrace(name, options))
+        let responses = try await request.client.askEveryWorker(
+            wanted.messages == true ? .startWatch(name, options) : .startTrace(name, options))
         if responses.contains(.tooManyTraces) {
             _ = try? await request.client.askEveryWorker(.stopTrace(name))
             throw .quota(
@@ -72,7 +81,8 @@ enum TraceEndpoint {
         }
         let body = StartedBody(
             id: String(name.id, radix: 16), seconds: options.seconds,
-            unreachableNodes: responses.unreachable.sorted())
+            unreachableNodes: responses.unreachable.sorted(),
+            outdatedNodes: responses.outdated.sorted())
         return .json(body, status: .created)
     }
 
@@ -84,7 +94,8 @@ enum TraceEndpoint {
                 missing.insert(node.rawValue)
                 continue
             }
-            body.records += batch.records.map { RecordBody($0, node, name: responses.names[node]) }
+            let name = responses.name(of: node)
+            body.records += batch.records.map { RecordBody($0, node, name: name) }
             body.skipped += batch.skipped
             body.finished = body.finished && batch.isFinished
         }
@@ -142,6 +153,7 @@ enum TraceEndpoint {
                 "'topic' must be a topic filter, such as plant/+/temperature")
         }
         if let address = body.address {
+            if body.messages == true { throw .member("address", "absent if 'messages' is true") }
             guard let network = IPNetwork(address) else {
                 throw .member("address", "an IP address or a network such as 10.1.0.0/16")
             }

@@ -2,65 +2,66 @@ import Base
 import Broker
 import Policy
 
-/// The endpoint that explains whether a client would receive a message, and what was dropped.
+/// The endpoint that explains whether a client can connect or would receive a message, and what was
+/// dropped.
 enum WhyEndpoint {
     static let routes = [Route("GET", "/api/v1/why", role: .viewer, scope: .tenant, explain)]
 
+    /// How long a drop casts doubt on the next message of its topic.
+    private static let doubtMinutes: UInt64 = 10
+    /// These say nothing about the next message.
+    private static let harmlessReasons: [DropReason] = [
+        .noLocal, .sessionClosed, .retainRefused, .willSuppressed,
+    ]
+
     private struct Body: Encodable {
-        let tenant, clientID, topic, verdict, summary: String
+        let tenant, clientID, topic: String
         let subscription: SubscriptionBody?
-        let findings: [FindingBody]
-        let drops: [DropBody]
-        let unreachableNodes: [UInt64]
-    }
-
-    private struct FindingBody: Encodable {
-        let code, effect, text: String
-    }
-
-    private struct DropBody: Encodable {
-        let reason, role, text: String
-        let count: Int
-        let firstAt, lastAt, node: UInt64
-        let clientID, topic: String?
-
-        init(_ drop: RecentDrop, _ node: NodeID) {
-            reason = drop.reason.name
-            role = drop.isOfSubscriber ? "subscriber" : "publisher"
-            count = drop.count
-            firstAt = drop.firstAt
-            lastAt = drop.lastAt
-            self.node = node.rawValue
-            clientID = drop.clientID.isEmpty ? nil : drop.clientID
-            topic = drop.topic.isEmpty ? nil : drop.topic
-            var words = [drop.count == 1 ? "1 message" : "\(drop.count) messages"]
-            if let topic { words.append("on '\(topic)'") }
-            if drop.hasOtherTopics { words.append("and other topics") }
-            if let clientID {
-                words.append("\(drop.isOfSubscriber ? "for" : "from") '\(clientID)'")
-            }
-            if clientID == nil, drop.isOfSubscriber { words.append("for unrecorded clients") }
-            words.append(drop.count == 1 ? "was" : "were")
-            text = "\(words.joined(separator: " ")) dropped: \(drop.cause)."
-        }
+        var verdict = "", summary = ""
+        var qos: UInt8?
+        var size: Int?
+        var assumption: String?
+        var findings: [JSONValue] = [], drops: [JSONValue] = [], refusals: [JSONValue] = []
+        var unreachableNodes: [UInt64] = [], outdatedNodes: [UInt64] = []
     }
 
     static func explain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         let query = try WhyQuery(request)
         var prediction = DeliveryPrediction(query, request)
         try await prediction.run()
-        let findings = prediction.findings + (try await SinkPrediction.findings(query, request))
-        let responses = try await request.client.askEveryWorker(
-            .drops(query.receiver, topic: query.topic, publisher: query.publisher?.clientID ?? []))
-        let (verdict, summary) = verdict(findings, for: query.sink == nil ? "client" : "sink")
-        let body = Body(
+        var (findings, missing) = (prediction.findings, ClusterResponses())
+        var body = Body(
             tenant: query.receiver.tenant.text, clientID: query.receiver.clientID.text,
-            topic: query.topic.text, verdict: verdict, summary: summary,
-            subscription: prediction.subscription.map { SubscriptionBody($0) },
-            findings: findings.map {
-                FindingBody(code: $0.code, effect: "\($0.effect)", text: $0.text)
-            },
-            drops: drops(responses), unreachableNodes: responses.unreachable.sorted())
+            topic: query.topic.text,
+            subscription: prediction.subscription.map { SubscriptionBody($0) })
+        if query.sink == nil {
+            let diagnosis = try await ConnectDiagnosis(query, prediction.session, request)
+            findings += diagnosis.findings
+            missing = diagnosis.responses
+            body.refusals = missing.refusals.prefix(DiagnosticLimits.dropsShown).map {
+                missing.item($0, of: $1)
+            }
+        }
+        if query.topic.isEmpty {
+            (body.verdict, body.summary) = ConnectDiagnosis.verdict(findings)
+        } else {
+            findings += try await SinkPrediction.findings(query, request)
+            let publisher = query.publisher?.clientID ?? []
+            let responses = try await request.client.askEveryWorker(
+                .drops(query.receiver, topic: query.topic, publisher: publisher))
+            missing.addMissingNodes(of: responses)
+            findings += doubts(responses.drops.map(\.drop), query, request.wallTime)
+            body.drops = drops(responses)
+            (body.verdict, body.summary) = verdict(
+                findings, for: query.sink == nil ? "client" : "sink")
+            (body.qos, body.size) = (query.qos.rawValue, query.payloadBytes)
+            body.assumption = query.assumption
+        }
+        body.findings = findings.map {
+            ["code": .text($0.code), "effect": .text("\($0.effect)"), "text": .text($0.text)]
+        }
+        body.unreachableNodes = missing.unreachable.sorted()
+        body.outdatedNodes = missing.outdated.sorted()
         return .json(body)
     }
 
@@ -76,13 +77,31 @@ enum WhyEndpoint {
         }
     }
 
-    private static func drops(_ responses: ClusterResponses) -> [DropBody] {
-        var all: [(drop: RecentDrop, node: NodeID)] = []
-        for case (let node, .drops(let drops)) in responses.outcomes {
-            all += drops.map { ($0, node) }
+    /// The real messages of a topic may differ from the imagined one, so their drops count too.
+    /// `drops` are sorted, newest first.
+    private static func doubts(_ drops: [RecentDrop], _ query: WhyQuery, _ now: WallTime)
+        -> [Finding]
+    {
+        let (receiver, topic) = (
+            String(shortening: query.receiver.clientID), String(shortening: query.topic)
+        )
+        let publisher = query.publisher.map { String(shortening: $0.clientID) }
+        let newest = drops.first { drop in
+            guard drop.mayConcernTopic, !harmlessReasons.contains(drop.reason),
+                drop.lastAt + doubtMinutes * 60_000 > now.milliseconds
+            else { return false }
+            if drop.isOfSubscriber { return drop.clientID == receiver }
+            return drop.topic == topic && drop.clientID == publisher ?? drop.clientID
         }
-        return all.sorted { $0.drop.isMoreRelevant(than: $1.drop) }
+        guard let newest else { return [] }
+        let messages = newest.topic == topic ? "Messages on this topic" : "Messages for it"
+        let text = "\(messages) were dropped in the last \(doubtMinutes) minutes: \(newest.cause)."
+        return [Finding("recentDrops", .mayPrevent, text)]
+    }
+
+    private static func drops(_ responses: ClusterResponses) -> [JSONValue] {
+        responses.drops.sorted { $0.drop.isMoreRelevant(than: $1.drop) }
             .prefix(DiagnosticLimits.dropsShown).sorted { $0.drop.lastAt > $1.drop.lastAt }
-            .map { DropBody($0.drop, $0.node) }
+            .map { responses.item($0, of: $1) }
     }
 }

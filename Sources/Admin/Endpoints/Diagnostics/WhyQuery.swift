@@ -1,3 +1,4 @@
+import Base
 import Broker
 import MQTT
 import Policy
@@ -11,25 +12,45 @@ struct WhyQuery: Sendable {
     let receiver: AdminSessionName
     let sink: Versioned<StoredConnector>?
     let publisher: AdminSessionName?
+    /// Empty if the question is only whether the client can connect.
     let topic: [UInt8]
     let qos: QoS
     let payloadBytes: Int
+    /// The login and the address of a client that is not connected, for its bans.
+    let user: String?
+    let address: IPAddress?
+
+    var assumption: String {
+        let size = payloadBytes == 1 ? "1 byte" : "\(payloadBytes) bytes"
+        let payload = payloadBytes == 0 ? "an empty payload" : "a payload of \(size)"
+        return "Assumed: QoS \(qos.rawValue) and \(payload)."
+    }
 
     init(_ request: AdminRequest) throws(Problem) {
-        try request.allowQuery("tenant", "client", "sink", "topic", "qos", "size", "publisher")
+        try request.allowQuery(
+            "tenant", "client", "sink", "topic", "qos", "size", "publisher", "user", "address")
+        user = try Self.name("user", request)?.text
+        address = request.query("address").flatMap { IPAddress($0) }
+        if address == nil, request.query("address") != nil {
+            throw .badRequest("queryInvalid", "'address' must be an IP address")
+        }
         let sink = try request.query("sink").map { name throws(Problem) in
             try SinkEndpoint(role: .sink).find(name, request)
         }
         let tenant = try request.tenant(named: sink?.record.tenant.text ?? request.query("tenant"))
         let named = try Self.name("client", request)
-        guard (named == nil) != (sink == nil), let topic = try Self.name("topic", request) else {
-            throw .badRequest("queryInvalid", "'topic' and either 'client' or 'sink' are required")
+        guard (named == nil) != (sink == nil) else {
+            throw .badRequest("queryInvalid", "either 'client' or 'sink' is required")
+        }
+        let topic = try Self.name("topic", request) ?? []
+        if topic.isEmpty, sink != nil || request.query("publisher") != nil {
+            throw .badRequest("queryInvalid", "'sink' and 'publisher' need a 'topic'")
         }
         let queue = sink.map { $0.record.queues[$0.record.partition(of: topic)].clientID } ?? []
         let client = named ?? Array(queue.dropFirst())
         self.sink = sink
         var search = AdminSearch()
-        guard search.requireSubscription(topic: topic) else {
+        guard topic.isEmpty || search.requireSubscription(topic: topic) else {
             throw Problem(
                 .unprocessableContent, "topicInvalid",
                 "'topic' must be the topic of a message, without wildcards")

@@ -12,6 +12,7 @@ enum DataStep {
     case retainedCandidates(AdminList, RetainPosition, isWildcard: Bool, ageSeconds: UInt32)
     /// `cursor` is the position of the listed page, and `next` that of the following page.
     case retainedExpired(cursor: [UInt8], next: [UInt8])
+    case retained(RetainPosition, isWildcard: Bool)
     case publishOnce
     case publishState
     /// The command or query of a `ConnectorRequest`.
@@ -34,6 +35,8 @@ extension AdminHandler {
             }
         case .expireSessions(let list, let seconds): expireSessions(list, seconds, ticket)
         case .expireRetained(let list, let seconds): expireRetained(list, seconds, ticket)
+        case .retained(let list):
+            listRetained(list, readsRecords: true, ticket) { .data(.retained($0, isWildcard: $1)) }
         case .publishOnce(let publish, let key, let fingerprint):
             publishOnce(publish, key: key, fingerprint: fingerprint, ticket)
         case .publishState(let tenant, let key): queryPublishState(tenant, key: key, ticket)
@@ -49,6 +52,8 @@ extension AdminHandler {
             clearOld(list, position, isWildcard: isWildcard, ageSeconds: seconds, ticket, result)
         case .retainedExpired(let cursor, let next):
             retainedExpired(cursor: cursor, next: next, ticket, result)
+        case .retained(let position, let isWildcard):
+            respond(ticket, Self.retainedPreviews(position, isWildcard: isWildcard, result))
         case .publishOnce: keyedPublishStored(ticket, result)
         case .publishState: publishStateShown(ticket, result)
         case .connector: respond(ticket, .bytes(result.array))

@@ -8,7 +8,7 @@ import Retain
 extension AdminHandler {
     /// Queries one page of topics. `step` makes the step that handles the response.
     func listRetained(
-        _ list: AdminList, _ ticket: UInt64,
+        _ list: AdminList, readsRecords: Bool = false, _ ticket: UInt64,
         then step: (RetainPosition, _ isWildcard: Bool) -> AdminStep
     ) {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
@@ -22,9 +22,16 @@ extension AdminHandler {
                 key: RetainKeys.routingKey(tenant: list.tenant.bytes, topic: list.pattern))
         }
         var query = ByteWriter(capacity: 64)
-        RetainQuery.writeList(
-            tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
-            messagesMax: UInt32(min(list.limit, NodeRequestLimits.pageMax)), into: &query)
+        let limit = UInt32(min(list.limit, NodeRequestLimits.pageMax))
+        if readsRecords {
+            RetainQuery.writeMatch(
+                tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
+                messagesMax: limit, into: &query)
+        } else {
+            RetainQuery.writeList(
+                tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
+                messagesMax: limit, into: &query)
+        }
         let task = AdminTask(ticket: ticket, step: step(position, isWildcard))
         if !worker.sendQuery(.retain, position.key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
@@ -51,12 +58,30 @@ extension AdminHandler {
                 topic: result.array($0.topic), byteCount: $0.recordBytes,
                 expiresAt: Self.milliseconds($0.expiry))
         }
-        var position = asked
-        let cursor = response.hasMore ? response.cursor : nil
-        if isWildcard, position.advance(to: cursor, rangeEnd: response.rangeEnd) {
-            page.cursor = position.encoded
-        }
+        if isWildcard { page.cursor = cursor(after: asked, response) }
         return .retainedPage(page)
+    }
+
+    static func retainedPreviews(
+        _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
+    ) -> AdminResponse {
+        guard let response = RetainResponse(result) else { return .refused(.unavailable) }
+        if response.isBusy { return .refused(.busy) }
+        var previews: [RetainedPreview] = []
+        for item in response.items {
+            let preview = RetainedPreview(
+                record: result.extracting(item.record.range), expiresAt: milliseconds(item.expiry))
+            guard let preview else { return .refused(.unavailable) }
+            previews.append(preview)
+        }
+        return .data(.retained(previews, cursor: isWildcard ? cursor(after: asked, response) : []))
+    }
+
+    /// Empty after the last page.
+    private static func cursor(after asked: RetainPosition, _ response: RetainResponse) -> [UInt8] {
+        var position = asked
+        let next = response.hasMore ? response.cursor : nil
+        return position.advance(to: next, rangeEnd: response.rangeEnd) ? position.encoded : []
     }
 
     /// Converts an expiry time to milliseconds since 1970; 0 means never.

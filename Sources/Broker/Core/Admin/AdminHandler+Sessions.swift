@@ -47,7 +47,12 @@ extension AdminHandler {
 
     func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
         let summary = SessionSummary.decode(result.array)
-        let record = summary.flatMap { $0.isStored ? AdminSession($0) : nil }
+        var record = summary.flatMap { $0.isStored ? AdminSession($0) : nil }
+        // Of a clean session, the range knows only the will.
+        if record == nil, let summary, summary.isAttached, summary.hasWill {
+            record = AdminSession(clientID: name.clientID)
+            record?.hasWill = true
+        }
         queryInbox(
             .owner(name.inboxName), name,
             AdminTask(ticket: ticket, step: .owner(record, clientID: name.clientID)))
@@ -62,8 +67,8 @@ extension AdminHandler {
             session.owner = AdminSession.Owner(address: owner.address, token: owner.connectionToken)
             session.node = owner.address.node
             session.offlineSince = 0
-            if record == nil { session.user = owner.principal }
-        } else if record == nil {
+            if !session.isStored { session.user = owner.principal }
+        } else if !session.isStored {
             return respond(ticket, .refused(.notFound))
         }
         respond(ticket, .session(session))

@@ -29,15 +29,19 @@ package enum DataRequest: Equatable, Sendable {
     case publishOnce(AdminPublish, key: [UInt8], fingerprint: UInt64)
     /// The state of the fan-out that `publishOnce` has started.
     case publishState(TenantName, key: [UInt8])
+    /// A page of the retained messages that match the list's filter. Never sent to another node.
+    case retained(AdminList)
 
     private enum Kind: UInt8 {
         case groups = 1, storedQueue, groupQueue, connectionQueue, disconnectMatching, disconnect
         case expireSessions, expireRetained, publishOnce, publishState
+        case retained = 32
     }
 
     private var kind: Kind {
         switch self {
         case .groups: .groups
+        case .retained: .retained
         case .storedQueue: .storedQueue
         case .groupQueue: .groupQueue
         case .connectionQueue: .connectionQueue
@@ -53,7 +57,7 @@ package enum DataRequest: Equatable, Sendable {
     func encode(into writer: inout ByteWriter) {
         writer.append(kind.rawValue)
         switch self {
-        case .groups(let list), .storedQueue(let list), .groupQueue(let list):
+        case .groups(let list), .storedQueue(let list), .groupQueue(let list), .retained(let list):
             list.encode(into: &writer)
         case .connectionQueue(let list, let token):
             list.encode(into: &writer)
@@ -83,6 +87,7 @@ package enum DataRequest: Equatable, Sendable {
         guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
         switch kind {
         case .groups: self = .groups(try AdminList(bytes, &reader))
+        case .retained: self = .retained(try AdminList(bytes, &reader))
         case .storedQueue: self = .storedQueue(try AdminList(bytes, &reader))
         case .groupQueue: self = .groupQueue(try AdminList(bytes, &reader))
         case .connectionQueue:

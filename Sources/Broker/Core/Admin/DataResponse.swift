@@ -13,8 +13,9 @@ package enum DataResponse: Equatable, Sendable {
     /// The number of connections, sessions or retained messages that the request has removed.
     case removed(Int, cursor: [UInt8])
     case keyed(AdminKeyedOutcome)
+    case retained([RetainedPreview], cursor: [UInt8])
 
-    private enum Kind: UInt8 { case groups = 1, queue, removed, keyed }
+    private enum Kind: UInt8 { case groups = 1, queue, removed, keyed, retained = 32 }
 
     func encode(into writer: inout ByteWriter) {
         switch self {
@@ -32,6 +33,10 @@ package enum DataResponse: Equatable, Sendable {
         case .removed(let count, let cursor):
             writer.append(Kind.removed.rawValue)
             writer.append(amount: count)
+            writer.append(bytes32: cursor)
+        case .retained(let messages, let cursor):
+            writer.append(Kind.retained.rawValue)
+            writer.append(list: messages) { $1.encode(into: &$0) }
             writer.append(bytes32: cursor)
         case .keyed(let outcome):
             writer.append(Kind.keyed.rawValue)
@@ -55,6 +60,11 @@ package enum DataResponse: Equatable, Sendable {
             }
             self = .queue(messages, cursor: try reader.bytes32(bytes))
         case .removed: self = .removed(try reader.amount(bytes), cursor: try reader.bytes32(bytes))
+        case .retained:
+            let messages = try reader.list(bytes) { reader throws(ByteShortage) in
+                try RetainedPreview(bytes, &reader)
+            }
+            self = .retained(messages, cursor: try reader.bytes32(bytes))
         case .keyed:
             guard let outcome = AdminKeyedOutcome(rawValue: try reader.readUInt8(bytes)) else {
                 throw ByteShortage()

@@ -186,6 +186,12 @@ package struct WorkerHealth: Equatable, Sendable {
 }
 
 extension MetricsSnapshot {
+    /// Takes the clients' bytes from the listeners, because a loop also counts those of its links.
+    package mutating func sumClientBytes() {
+        self[.bytesIn] = listeners.reduce(0) { $0 &+ $1.bytesIn }
+        self[.bytesOut] = listeners.reduce(0) { $0 &+ $1.bytesOut }
+    }
+
     /// Adds a tenant's counters to the aggregate entry for tenants that are not reported
     /// individually.
     mutating func hide(_ tenant: Tenant) {

@@ -30,12 +30,14 @@ extension Worker {
     /// limit, its PROXY header or its TLS handshake. `isRoutine` means that it may have been a
     /// health check.
     package func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
+        let event = Event.channel(.channelError(cause: cause.text))
+        if !isRoutine { events.refusals.add(.init(peer), event, because: cause, at: wallTime) }
         events.report(.channelError, TenantSlot(0), isRoutine: isRoutine) {
             var subject = EventSubject(user: "", clientID: "", peer: peer.text)
             subject.listener = peer.listener
             var record = EventRecord(
                 milliseconds: wallTime.milliseconds, tenant: (peer.tenant ?? .standard).text,
-                subject: subject, event: .channel(.channelError(cause: cause.text)))
+                subject: subject, event: event)
             record.cause = cause
             return record
         }

@@ -22,6 +22,10 @@ extension Worker {
     ) {
         guard session.pointee.phase != .closing else { return }
         let event = event()
+        if session.pointee.phase != .live {
+            events.refusals.add(
+                session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+        }
         report(
             event.kind, session, because: cause,
             isRoutine: session.pointee.isHealthCheck(endedBy: event)
@@ -133,11 +137,16 @@ extension Worker {
             }
         raiseDisconnected(session, event)
         output.tracer?.closing(session, event, nil)
-        switch reason {
-        case .refused(let cause): report(event.kind, session, because: cause) { event }
-        case .inputLimit:
-            let cause = EventCause("the packet is too large", packetSizeOption(session))
+        func reportRefusal(_ cause: EventCause) {
             report(event.kind, session, because: cause) { event }
+            guard !isLive else { return }
+            events.refusals.add(
+                session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+        }
+        switch reason {
+        case .refused(let cause): reportRefusal(cause)
+        case .inputLimit:
+            reportRefusal(EventCause("the packet is too large", packetSizeOption(session)))
         case .peerClosed, .failed, .byUs:
             // A connection reset by the client is routine, not a rejection.
             let isRoutine =

@@ -27,6 +27,26 @@ extension AdminHandler {
         case .startTrace(let name, let options): finish(worker.startTracer().start(name, options))
         case .readTrace(let name): finish(worker.output.tracer?.read(name) ?? .noTrace)
         case .stopTrace(let name): finish(worker.output.tracer?.stop(name) ?? .noTrace)
+        case .startWatch(let name, let options):
+            finish(worker.startTracer().start(name, options, isWatch: true))
+            worker.advanceTracer()
+        case .recentDrops(let query):
+            finish(
+                .recentDrops(worker.events.history.drops(query, worker.options.tenants.settings)))
+        case .refusals(let query):
+            finish(
+                .refusals(worker.events.refusals.refusals(query, worker.options.tenants.settings)))
+        case .usage(let start, let limit):
+            finish(.usage(TenantUsage.list(worker.options.accounts, from: start, limit: limit)))
+        case .will(let name):
+            withConnection(name, ticket) { session in
+                finish(.will(session.pointee.cold?.will.message.map { WillSummary($0) }))
+            }
+        case .journal(let topic, let time):
+            guard let journal = worker.port.journal(topic) else {
+                return respond(ticket, .refused(.starting))
+            }
+            finish(.entries(journal.entries(from: time)))
         }
     }
 

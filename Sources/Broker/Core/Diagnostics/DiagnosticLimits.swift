@@ -8,6 +8,8 @@ package enum DiagnosticLimits {
     /// Further drops are only counted.
     package static let dropSamplesPerSecond = 2_000
     package static let dropSamplesPerEntry = 16
+    /// The records that a tenant still gets when other tenants have used up that second's.
+    package static let dropSamplesPerTenant = 64
     package static let topicsPerDropEntry = 4
     /// How long drops of unknown receivers and unknown topics count as relevant to any query.
     package static let unattributedDropTime = Duration.seconds(600)
@@ -17,6 +19,9 @@ package enum DiagnosticLimits {
     package static let tenantsSearched = 256
     /// Client IDs, topics and filters are cut to this many bytes.
     package static let nameBytes = 256
+    /// The most entries in the history of refused connections, and the longest reason of one.
+    package static let refusalEntriesMax = 2_048
+    package static let reasonBytes = 512
 
     /// The most traces that run at the same time, in all and for one tenant.
     package static let tracesMax = 32
@@ -37,12 +42,21 @@ package enum DiagnosticLimits {
     package static let packetsPerUnidentified = 8
     /// The most traced publishes whose acknowledgements are still expected.
     package static let openPublishesMax = 4_096
+
+    /// The most bytes of unread messages of one watch, and what it keeps of each message.
+    package static let watchBufferBytes = 1 << 20
+    package static let watchPayloadBytes = 16 << 10
+    package static let watchTopicBytes = 4 << 10
+    /// The unread messages from which a watch keeps only the last one of each topic.
+    package static let watchSingleMessages = 200
 }
 
 extension String {
-    /// Decodes a name from a client, cut to `DiagnosticLimits.nameBytes`.
-    package init(shortening bytes: some Collection<UInt8>) {
-        self.init(decoding: bytes.prefix(DiagnosticLimits.nameBytes), as: UTF8.self)
-        if bytes.count > DiagnosticLimits.nameBytes { self += "..." }
+    /// Decodes a name from a client, cut to `limit` bytes.
+    package init(
+        shortening bytes: some Collection<UInt8>, to limit: Int = DiagnosticLimits.nameBytes
+    ) {
+        self.init(decoding: bytes.prefix(limit), as: UTF8.self)
+        if bytes.count > limit { self += "..." }
     }
 }

@@ -1,8 +1,8 @@
 import Base
 import Policy
 
-/// An admin request for `why` or for a trace. The worker that receives it responds from its own
-/// state, without asking a range.
+/// An admin request for `why`, a trace or a history. The worker that receives it responds from its
+/// own state or that of its node, without asking a range.
 ///
 /// ```
 ///   kind u8 | fields
@@ -18,8 +18,28 @@ package enum DiagnosticRequest: Equatable, Sendable {
     /// Takes the records that a trace has collected.
     case readTrace(TraceName)
     case stopTrace(TraceName)
+    case recentDrops(HistoryQuery)
+    case refusals(HistoryQuery)
+    /// See `TenantUsage.list`.
+    case usage(from: String, limit: Int)
+    case will(AdminConnectionName)
+    /// Starts a trace of routed messages; see `WatchedMessages`.
+    case startWatch(TraceName, TraceOptions)
+    /// The entries of one of the node's journals, from a time on.
+    case journal(JournalEntry.Topic, from: UInt64)
 
-    private enum Kind: UInt8 { case check = 1, drops, tenants, startTrace, readTrace, stopTrace }
+    private enum Kind: UInt8 {
+        case check = 1, drops, tenants, startTrace, readTrace, stopTrace
+        case recentDrops, refusals, usage, will, startWatch, journal
+    }
+
+    /// The version that a node must work with to be sent the request; nil if any node may be.
+    package var requiredVersion: ClusterVersion? {
+        switch self {
+        case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
+        case .recentDrops, .refusals, .usage, .will, .startWatch, .journal: .isolation
+        }
+    }
 
     func encode(into writer: inout ByteWriter) {
         switch self {
@@ -43,6 +63,27 @@ package enum DiagnosticRequest: Equatable, Sendable {
         case .stopTrace(let name):
             writer.append(Kind.stopTrace.rawValue)
             name.encode(into: &writer)
+        case .recentDrops(let query):
+            writer.append(Kind.recentDrops.rawValue)
+            query.encode(into: &writer)
+        case .refusals(let query):
+            writer.append(Kind.refusals.rawValue)
+            query.encode(into: &writer)
+        case .usage(let start, let limit):
+            writer.append(Kind.usage.rawValue)
+            writer.append(text: start)
+            writer.append(amount: limit)
+        case .will(let name):
+            writer.append(Kind.will.rawValue)
+            name.encode(into: &writer)
+        case .startWatch(let name, let options):
+            writer.append(Kind.startWatch.rawValue)
+            name.encode(into: &writer)
+            options.encode(into: &writer)
+        case .journal(let topic, let time):
+            writer.append(Kind.journal.rawValue)
+            writer.append(topic.rawValue)
+            writer.append(bigEndian: time)
         }
     }
 
@@ -60,6 +101,17 @@ package enum DiagnosticRequest: Equatable, Sendable {
             self = .startTrace(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))
         case .readTrace: self = .readTrace(try TraceName(bytes, &reader))
         case .stopTrace: self = .stopTrace(try TraceName(bytes, &reader))
+        case .recentDrops: self = .recentDrops(try HistoryQuery(bytes, &reader))
+        case .refusals: self = .refusals(try HistoryQuery(bytes, &reader))
+        case .usage: self = .usage(from: try reader.text(bytes), limit: try reader.amount(bytes))
+        case .will: self = .will(try AdminConnectionName(bytes, &reader))
+        case .startWatch:
+            self = .startWatch(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))
+        case .journal:
+            guard let topic = JournalEntry.Topic(rawValue: try reader.readUInt8(bytes)) else {
+                throw ByteShortage()
+            }
+            self = .journal(topic, from: try reader.readUInt64(bytes))
         }
     }
 }

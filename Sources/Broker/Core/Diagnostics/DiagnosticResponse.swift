@@ -19,10 +19,16 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case tooManyTraces
         /// The trace has payloads, and the caller may not read payloads.
         case payloadsForbidden
+        case recentDrops([RecentDrop])
+        case refusals([RecentRefusal])
+        case usage([TenantUsage])
+        case will(WillSummary?)
+        case entries([JournalEntry])
     }
 
     private enum Kind: UInt8 {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
+        case recentDrops, refusals, usage, will, entries
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -53,6 +59,24 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .noTrace: writer.append(Kind.noTrace.rawValue)
         case .tooManyTraces: writer.append(Kind.tooManyTraces.rawValue)
         case .payloadsForbidden: writer.append(Kind.payloadsForbidden.rawValue)
+        case .recentDrops(let drops):
+            writer.append(Kind.recentDrops.rawValue)
+            writer.append(list: drops) {
+                $1.encode(into: &$0)
+                $0.append(text: $1.tenant)
+            }
+        case .will(let will):
+            writer.append(Kind.will.rawValue)
+            writer.append(optional: will) { $1.encode(into: &$0) }
+        case .refusals(let refusals):
+            writer.append(Kind.refusals.rawValue)
+            writer.append(list: refusals) { $1.encode(into: &$0) }
+        case .usage(let usage):
+            writer.append(Kind.usage.rawValue)
+            writer.append(list: usage) { $1.encode(into: &$0) }
+        case .entries(let entries):
+            writer.append(Kind.entries.rawValue)
+            writer.append(list: entries) { $1.encode(into: &$0) }
         }
     }
 
@@ -77,6 +101,29 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .noTrace: outcome = .noTrace
         case .tooManyTraces: outcome = .tooManyTraces
         case .payloadsForbidden: outcome = .payloadsForbidden
+        case .recentDrops:
+            outcome = .recentDrops(
+                try reader.list(bytes) { reader throws(ByteShortage) in
+                    var drop = try RecentDrop(bytes, &reader)
+                    drop.tenant = try reader.text(bytes)
+                    return drop
+                })
+        case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
+        case .refusals:
+            outcome = .refusals(
+                try reader.list(bytes) { reader throws(ByteShortage) in
+                    try RecentRefusal(bytes, &reader)
+                })
+        case .usage:
+            outcome = .usage(
+                try reader.list(bytes) { reader throws(ByteShortage) in
+                    try TenantUsage(bytes, &reader)
+                })
+        case .entries:
+            outcome = .entries(
+                try reader.list(bytes) { reader throws(ByteShortage) in
+                    try JournalEntry(bytes, &reader)
+                })
         }
     }
 }

@@ -10,6 +10,7 @@ package struct EventReporter: ~Copyable {
     /// This turn's events for MQTT topics and webhooks.
     var platform = PlatformEventQueue()
     var history = DropHistory()
+    var refusals = RefusalHistory()
     /// Nil unless a trace is running.
     var tracer: Tracer?
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.

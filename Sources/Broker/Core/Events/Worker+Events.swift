@@ -81,12 +81,17 @@ extension Worker {
     /// Records that a message's receivers have been determined.
     @inline(__always)
     func recordDisted(_ message: inout Message, _ plan: RoutePlan) {
+        if tenants.isAnyObserved { describeDist(&message, plan) }
         if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
         events.count(.disted, message.tenant)
-        if tenants.isAnyDebugged { describeDist(message, plan) }
     }
 
-    private func describeDist(_ message: borrowing Message, _ plan: RoutePlan) {
+    @inline(never)
+    private func describeDist(_ message: inout Message, _ plan: RoutePlan) {
+        guard tenants.isObserved(message.tenant) else { return }
+        output.tracer?.routed(message)
+        guard tenants.isAnyDebugged else { return }
+        if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
         let topic = message.topicText
         let fanout =
             plan.ownTokens.count + plan.otherTokens.count + plan.stored.count + plan.groups.count

@@ -23,7 +23,15 @@ struct TenantRegistry: ~Copyable {
     private(set) var queuedBytes = 0
     private var settingChangesSeen: UInt64 = 0
     /// Whether any tenant is in debug mode. Per-message events are built only then.
-    private(set) var isAnyDebugged = false
+    private(set) var isAnyDebugged = false {
+        didSet { isAnyObserved = isAnyDebugged || !watched.isEmpty }
+    }
+    /// The tenants that have a running watch. Bounded by `DiagnosticLimits.tracesMax`.
+    var watched: [TenantName] = [] {
+        didSet { isAnyObserved = isAnyDebugged || !watched.isEmpty }
+    }
+    /// Whether `isObserved` can be true. The message path checks only this flag.
+    private(set) var isAnyObserved = false
 
     init(_ options: WorkerOptions, ledger: UsageLedger) {
         store = options.tenants
@@ -101,6 +109,12 @@ struct TenantRegistry: ~Copyable {
 
     func isDebugged(_ slot: TenantSlot) -> Bool {
         Int(slot.index) < cache.count && cache[slot].pointee.settings.debugModeEnabled
+    }
+
+    /// Whether the tenant's messages must be routed one by one, for events or for a watch.
+    @inline(never)
+    func isObserved(_ slot: TenantSlot) -> Bool {
+        isAnyDebugged || watched.contains(cache[slot].pointee.name)
     }
 
     var hasStaleSettings: Bool { store.epoch != cache.epoch }

@@ -81,6 +81,12 @@ package protocol WorkerPort: AnyObject {
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
     /// What the reader of a sink's queue on this node has last reported; empty if there is none.
     func connectorReport(of queue: [UInt8]) -> [UInt8]
+    /// Nil if the process does not keep this journal.
+    func journal(_ topic: JournalEntry.Topic) -> NodeJournal?
+
+    /// Tells to which tenant a refused login belongs.
+    var accessInspector: AccessInspector? { get }
+
     /// Starts the part of a backup request that reads the state store, or returns why it cannot.
     /// The result arrives as the admin request `completed`, with the same ticket.
     func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal?
@@ -97,6 +103,8 @@ package protocol WorkerPort: AnyObject {
 
 extension WorkerPort {
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
+    package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
+    package var accessInspector: AccessInspector? { nil }
 }
 
 /// The details of a connection that are known only outside Core.

@@ -4,7 +4,7 @@ import Policy
 
 /// Applies renewed TLS files to the running node. Called by the thread that calls `reload`.
 extension NodeAssembly {
-    static let certificateSubject = "certificates"
+    package static let certificateSubject = "certificates"
 
     /// Reloads the TLS files that have changed. Call it every `CertificateStore.watchInterval`.
     package func renewCertificates(_ node: NodeHandle) {

@@ -13,6 +13,9 @@ import Policy
 /// fails. Once `startNode` has returned, one other thread may call `reload` and
 /// `reportExpiringCertificates`.
 package final class NodeAssembly {
+    /// How the events of a reload name access control.
+    package static let accessSubject = "users, rules and tenants"
+
     package let environment: NodeEnvironment
     package let access: AccessControl
     package let certificates: CertificateStore
@@ -44,7 +47,7 @@ package final class NodeAssembly {
             access.stop()
             throw error
         }
-        adminGateway = AdminGateway(configuration: access.store)
+        adminGateway = AdminGateway(configuration: access.store, access: access)
         options = NodeOptions(
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
@@ -133,7 +136,7 @@ package final class NodeAssembly {
     }
 
     private func reloadAccess(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent {
-        let subject = "users, rules and tenants"
+        let subject = Self.accessSubject
         // Wake idle loops, which would otherwise keep authorizing their sessions by the old rules.
         // Do so even after a failed reload, because removed users and new bans still take effect.
         defer { node.wake() }

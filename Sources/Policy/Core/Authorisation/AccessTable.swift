@@ -74,6 +74,11 @@ package struct AccessTable: Equatable, Sendable {
         RuleUser(client, format: format, isSetOfOneTenant: isOfOneTenant)
     }
 
+    /// Whether the text that was read under this name has neither a rule nor a default.
+    package func isBlank(path: String) -> Bool {
+        rules.isEmpty && warnings.messages.contains(Self.emptyFileWarning(path).description)
+    }
+
     static func emptyFileWarning(_ path: String) -> PolicyFileError {
         PolicyFileError(
             path: path, problem: "has no rules, so no client can publish or receive",

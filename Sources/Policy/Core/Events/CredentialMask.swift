@@ -27,7 +27,7 @@ package enum CredentialMask {
 
     /// Also replaces long words of letters and digits. A user name that was refused identifies
     /// nobody, and may be an opaque token.
-    static func apply(toRefusedName name: String) -> String {
+    package static func apply(toRefusedName name: String) -> String {
         let bytes = replaceWords(in: Array(apply(to: name).utf8)[...], of: isAlphanumeric) {
             $0.count >= secretBytesMin && $0.contains(where: isDigit) ? $0.startIndex : nil
         }

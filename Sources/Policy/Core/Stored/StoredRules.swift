@@ -32,11 +32,14 @@ package struct StoredRules: StoredRecord {
         return table
     }
 
+    package var bytesMax: Int {
+        tenant == nil ? StoredLimits.clusterRulesBytesMax : StoredLimits.tenantRulesBytesMax
+    }
+
     package var problem: String? {
-        let limit =
-            tenant == nil ? StoredLimits.clusterRulesBytesMax : StoredLimits.tenantRulesBytesMax
-        guard text.utf8.count <= limit else {
-            return "the rules exceed the limit of \(limit >> 20) MiB; use placeholders such as %u"
+        guard text.utf8.count <= bytesMax else {
+            let limit = "\(bytesMax >> 20) MiB"
+            return "the rules exceed the limit of \(limit); use placeholders such as %u"
         }
         do {
             _ = try table()

@@ -26,7 +26,6 @@ package enum SettingUnit: String, Sendable {
     case bytes
     case bytesPerSecond = "bytes/s"
     case seconds
-    case characters
     case messages
     case perSecond = "1/s"
 }
@@ -196,7 +195,7 @@ package struct SettingRow: Sendable {
         switch unit {
         case .bytes, .bytesPerSecond: Units.bytes(text)
         case .seconds: Int(text) ?? Units.duration(text).map { Int($0.components.seconds) }
-        case .none, .characters, .messages, .perSecond: Int(text)
+        case .none, .messages, .perSecond: Int(text)
         }
     }
 }

@@ -57,7 +57,7 @@ let bifroMQSettingRows: [SettingRow] = [
         "Maximum QoS of a publish or will (reason code 0x9B)."),
     SettingRow(
         14, "MaxTopicLevelLength", .number(\.topicLevelLengthMax, 1...65_535, unlimited: nil),
-        .characters, .nextPacket,
+        .bytes, .nextPacket,
         "Maximum length of one topic level, counted in UTF-8 bytes."),
     SettingRow(
         15, "MaxTopicLevels", .number(\.topicLevelsMax, 1...65_535, unlimited: nil),
@@ -65,7 +65,7 @@ let bifroMQSettingRows: [SettingRow] = [
         "Maximum number of levels in a topic."),
     SettingRow(
         16, "MaxTopicLength", .number(\.topicLengthMax, 1...65_535, unlimited: nil),
-        .characters, .nextPacket,
+        .bytes, .nextPacket,
         "Maximum length of a topic or topic filter, counted in UTF-8 bytes. A filter with a "
             + "wildcard or a share name is also limited to 65280."),
     SettingRow(

@@ -19,11 +19,21 @@ package struct TenantTable: Sendable {
     package init() {}
 
     package func settings(for tenant: TenantName) -> TenantSettings {
-        let base = defaults.applied(to: .standard)
-        let named = configured[tenant]?.applied(to: base) ?? base
+        let named = inheritedSettings(for: tenant)
         let settings = stored[tenant]?.applied(to: named) ?? named
         // Layers that are each valid may conflict when combined. In that case ignore the top layer.
         return settings.contradictions.isEmpty ? settings : named
+    }
+
+    /// The settings without the layer that the API stored.
+    package func inheritedSettings(for tenant: TenantName) -> TenantSettings {
+        let base = defaults.applied(to: .standard)
+        return configured[tenant]?.applied(to: base) ?? base
+    }
+
+    /// Returns the tenant's entry in the configuration.
+    package func configuredOverrides(of tenant: TenantName) -> TenantOverrides? {
+        configured[tenant]
     }
 
     package func isKnown(_ tenant: TenantName) -> Bool {
@@ -91,7 +101,6 @@ package struct TenantTable: Sendable {
 
     /// The first conflict that arises if these settings override the configured ones.
     package func conflict(of overrides: TenantOverrides, for tenant: TenantName) -> String? {
-        let base = defaults.applied(to: .standard)
-        return overrides.check(over: configured[tenant]?.applied(to: base) ?? base).errors.first
+        overrides.check(over: inheritedSettings(for: tenant)).errors.first
     }
 }

@@ -14,6 +14,7 @@ final class Trace {
     private var unread = TraceBatch()
     private var unreadBytes = 0
     private var rate = RateWindow()
+    private var messages = WatchedMessages()
 
     init(_ name: TraceName, _ options: TraceOptions, now: Instant) {
         self.name = name
@@ -38,8 +39,17 @@ final class Trace {
         return true
     }
 
+    func watch(_ message: borrowing Message, at milliseconds: UInt64) {
+        let (topic, publisher) = (message.topicName, message.publisher)
+        guard options.selects(topic: topic), options.selects(clientID: publisher) else { return }
+        if !messages.add(message, hasPayloads: options.hasPayloads, at: milliseconds) {
+            unread.skipped += 1
+        }
+    }
+
     func take(now: Instant) -> TraceBatch {
         var batch = unread
+        batch.records += messages.take(hasPayloads: options.hasPayloads)
         batch.isFinished = now >= end
         (unread, unreadBytes, lastRead) = (TraceBatch(), 0, min(now, end))
         return batch

@@ -30,7 +30,9 @@ final class Tracer {
     }
 
     private var traces: [Trace] = []
+    /// Those that still record: packets and events, or routed messages.
     private var running: [Trace] = []
+    private var watches: [Trace] = []
     private var now: Instant
     private var milliseconds: UInt64
     private let tenantName: (TenantSlot) -> TenantName?
@@ -58,18 +60,24 @@ final class Tracer {
         }
         traces.removeAll(where: isAbandoned)
         running.removeAll { now >= $0.end || isAbandoned($0) }
+        watches.removeAll { now >= $0.end || isAbandoned($0) }
         return !traces.isEmpty
     }
 
-    func start(_ name: TraceName, _ options: TraceOptions) -> DiagnosticResponse.Outcome {
+    var watchedTenants: [TenantName] { watches.map(\.name.tenant) }
+
+    func start(
+        _ name: TraceName, _ options: TraceOptions, isWatch: Bool = false
+    ) -> DiagnosticResponse.Outcome {
         guard name.mayReadPayloads || !options.hasPayloads else { return .payloadsForbidden }
-        guard running.count < DiagnosticLimits.tracesMax,
-            running.count(where: { $0.name.tenant == name.tenant })
+        let active = running + watches
+        guard active.count < DiagnosticLimits.tracesMax,
+            active.count(where: { $0.name.tenant == name.tenant })
                 < DiagnosticLimits.tracesPerTenant
         else { return .tooManyTraces }
         let trace = Trace(name, options, now: now)
         traces.append(trace)
-        running.append(trace)
+        if isWatch { watches.append(trace) } else { running.append(trace) }
         return .done
     }
 
@@ -81,6 +89,7 @@ final class Tracer {
         withTrace(name) { trace in
             traces.removeAll { $0 === trace }
             running.removeAll { $0 === trace }
+            watches.removeAll { $0 === trace }
             return .done
         }
     }
@@ -92,6 +101,17 @@ final class Tracer {
             trace.name.tenant == name.tenant, name.maySeeAllTenants || !trace.name.maySeeAllTenants
         else { return .noTrace }
         return name.mayReadPayloads || !trace.options.hasPayloads ? body(trace) : .payloadsForbidden
+    }
+
+    // MARK: Messages
+
+    /// Records an accepted message of any origin, whose receivers have been determined.
+    @inline(never)
+    func routed(_ message: borrowing Message) {
+        let tenant = tenantName(message.tenant)
+        for trace in watches where trace.name.tenant == tenant {
+            trace.watch(message, at: milliseconds)
+        }
     }
 
     // MARK: Packets
@@ -213,7 +233,7 @@ final class Tracer {
     }
 
     /// The reverse of `PeerName.text`.
-    private static func address(ofPeer text: String) -> IPAddress? {
+    static func address(ofPeer text: String) -> IPAddress? {
         guard let colon = text.lastIndex(of: ":") else { return nil }
         return IPAddress(String(text[..<colon].filter { $0 != "[" && $0 != "]" }))
     }

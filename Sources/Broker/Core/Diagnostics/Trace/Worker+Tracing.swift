@@ -17,6 +17,7 @@ extension Worker {
     @inline(never)
     func advanceTracer() {
         if output.tracer?.advance(now: now, wallTime: wallTime) == false { setTracer(nil) }
+        tenants.watched = output.tracer?.watchedTenants ?? []
     }
 
     @inline(never)

@@ -7,8 +7,7 @@ import Policy
 /// Every drop is counted, but its event record is built only for a sample, so that a flood of drops
 /// costs one table lookup each. Drops of clients that get no sample share an entry without a name.
 ///
-/// Owned by one worker. Entries are kept in two generations. When the newer one is full, the older
-/// one is discarded; an entry that is used again moves to the newer one. See `DiagnosticLimits`.
+/// Owned by one worker. Entries and samples are divided among tenants; see `DiagnosticLimits`.
 package struct DropHistory {
     private struct Key: Hashable {
         let tenant: Int32
@@ -46,17 +45,25 @@ package struct DropHistory {
             self.tenant = tenant
             cause = drop.reason.cause
         }
+
+        /// Without `topic`, it names the newest one.
+        func summary(topic: Name? = nil) -> RecentDrop {
+            var summary = drop
+            summary.clientID = client?.text ?? ""
+            summary.topic = (topic ?? topics.last)?.text ?? ""
+            summary.hasOtherTopics = topics.count > 1
+            return summary
+        }
     }
 
-    private var newer: [Key: Entry] = [:]
-    private var older: [Key: Entry] = [:]
-    private var samples = RateWindow()
+    private var table = RecentTable<Key, Entry>(countMax: 2 * DiagnosticLimits.dropEntriesKept)
+    private var samples = DropSampleBudget()
     /// The time of the current turn, in milliseconds since 1970.
     package var milliseconds: UInt64 = 0
 
     package init() {}
 
-    package var count: Int { newer.count + older.count }
+    package var count: Int { table.count }
 
     // MARK: Recording
 
@@ -69,30 +76,23 @@ package struct DropHistory {
         func key(_ client: UInt64) -> Key {
             Key(tenant: tenant.index, kind: kind, reason: reason, client: client)
         }
-        let known = client == 0 ? nil : find(key(client))
+        let known = client == 0 ? nil : table.use(key(client))
         let isSampled =
             known?.samples.take(DiagnosticLimits.dropSamplesPerEntry, at: milliseconds) != false
-            && samples.take(DiagnosticLimits.dropSamplesPerSecond, at: milliseconds)
+            && samples.take(for: tenant, at: milliseconds)
         let entry: Entry
         if isSampled {
             let record = build()
             let name = Name(record.tenant + "/" + (record.subject?.clientID ?? ""))
             let own = key(client == 0 ? name.hash : client)
-            entry = known ?? find(own) ?? insert(own, record)
+            entry = known ?? table.use(own) ?? insert(own, record)
             sample(record, into: entry)
         } else {
-            entry = known ?? find(key(0)) ?? insert(key(0), build())
+            entry = known ?? table.use(key(0)) ?? insert(key(0), build())
             entry.isIncomplete = true
         }
         entry.drop.count += count
         entry.drop.lastAt = milliseconds
-    }
-
-    private mutating func find(_ key: Key) -> Entry? {
-        if let entry = newer[key] { return entry }
-        guard let entry = older.removeValue(forKey: key) else { return nil }
-        keep(entry, key)
-        return entry
     }
 
     private mutating func insert(_ key: Key, _ record: EventRecord) -> Entry {
@@ -101,13 +101,8 @@ package struct DropHistory {
         if key.client != 0, let name = record.subject?.clientID, !name.isEmpty {
             entry.client = Name(name)
         }
-        keep(entry, key)
+        table.set(entry, for: key, share: UInt64(truncatingIfNeeded: key.tenant))
         return entry
-    }
-
-    private mutating func keep(_ entry: Entry, _ key: Key) {
-        if newer.count >= DiagnosticLimits.dropEntriesKept { (older, newer) = (newer, [:]) }
-        newer[key] = entry
     }
 
     private func sample(_ record: EventRecord, into entry: Entry) {
@@ -136,7 +131,7 @@ package struct DropHistory {
         let topicHash = BucketHash.hash(topic)
         let span = UInt64(DiagnosticLimits.unattributedDropTime.nanoseconds / 1_000_000)
         var found: [(drop: RecentDrop, cause: EventCause)] = []
-        for entry in [older.values, newer.values].joined() where entry.tenant == name.tenant.text {
+        for entry in table.entries(where: { $0.tenant == name.tenant.text }) {
             let same = entry.topics.first { $0.hash == topicHash }
             let isOfSender = !entry.drop.isOfSubscriber && entry.client?.hash == sender
             // A flood on one topic is incomplete too, but it says nothing about other topics.
@@ -149,10 +144,7 @@ package struct DropHistory {
                     same != nil || isOpen && (isOfSender || entry.drop.lastAt + span > milliseconds)
                 }
             guard isRelevant else { continue }
-            var drop = entry.drop
-            drop.clientID = entry.client?.text ?? ""
-            drop.topic = (same ?? entry.topics.last)?.text ?? ""
-            drop.hasOtherTopics = entry.topics.count > 1
+            var drop = entry.summary(topic: same)
             drop.mayConcernTopic = same != nil || isOpen && entry.client != nil
             found.append((drop, entry.cause))
         }
@@ -160,6 +152,23 @@ package struct DropHistory {
         return found.prefix(DiagnosticLimits.dropsShown).map { one in
             var drop = one.drop
             drop.cause = one.cause.explained(settings)
+            return drop
+        }
+    }
+
+    /// Returns the newest drops, with their tenants. No Local is left out: it loses nothing.
+    package func drops(
+        _ query: HistoryQuery, _ settings: (TenantName) -> TenantSettings
+    ) -> [RecentDrop] {
+        let matches = query.matcher()
+        let found = table.entries {
+            $0.drop.reason != .noLocal
+                && matches($0.tenant, $0.client?.text ?? "", $0.client?.hash ?? 0)
+        }
+        return found.prefix(query.limit).map { entry in
+            var drop = entry.summary()
+            drop.tenant = entry.tenant
+            drop.cause = entry.cause.explained(settings(TenantName(entry.tenant) ?? .standard))
             return drop
         }
     }

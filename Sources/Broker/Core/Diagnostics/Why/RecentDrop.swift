@@ -4,6 +4,8 @@ import Policy
 /// The messages that one worker has dropped for one client and reason.
 package struct RecentDrop: Equatable, Sendable {
     package let reason: DropReason
+    /// Set and encoded only in the response to a `HistoryQuery`.
+    package var tenant = ""
     package var count = 0
     /// Milliseconds since 1970.
     package var firstAt: UInt64

@@ -1,0 +1,119 @@
+import Base
+import MQTT
+import Policy
+
+/// A client and a topic to try against the access rules.
+struct RuleQuestion: Sendable {
+    struct Body: Decodable {
+        let topic: String
+        let client, user, tenant, address: String?
+        let qos: Int?
+        let retain: Bool?
+    }
+
+    /// Each rule is compared with the names, so they are shorter than MQTT allows.
+    private static let nameBytesMax = 4_096
+
+    private let client: ClientIdentity
+    /// Without the prefix of a shared group.
+    private let topic: String
+    private let isFilter: Bool
+    private let qos: UInt8
+    private let retain: Bool
+    /// The set that a draft replaces.
+    private let set: RuleTrial.RuleSet
+    private let current: RuleTrial
+    private var notes: [String]
+
+    /// `owner` is the tenant of the draft, or nil for the cluster's rules.
+    init(_ body: Body, about owner: TenantName?, _ request: AdminRequest) throws(Problem) {
+        for (name, text) in [("topic", body.topic), ("client", body.client), ("user", body.user)]
+        where (text?.utf8.count ?? 0) > Self.nameBytesMax {
+            throw .member("try.\(name)", "a text of at most \(Self.nameBytesMax) bytes")
+        }
+        let address = body.address.flatMap { IPAddress($0) }
+        if body.address != nil, address == nil { throw .member("try.address", "an IP address") }
+        let inspector = request.inspector
+        let client = inspector.identity(
+            login: body.user ?? "", in: try request.tenant(named: body.tenant ?? owner?.text),
+            clientID: body.client ?? "", address: address)
+        try request.caller.require(tenant: client.tenant)
+        if let owner, client.tenant != owner {
+            throw .member("try", "a client of tenant '\(owner)', not of '\(client.tenant)'")
+        }
+        let bytes = Array(body.topic.utf8)
+        let parsed = bytes.withRawSpan {
+            try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)
+        }
+        guard let parsed else { throw .member("try.topic", "a topic or a topic filter") }
+        self.client = client
+        topic = Array(bytes[parsed.filter.range]).text
+        isFilter = parsed.hasWildcard
+        qos = try body.qos.checkedQoS().rawValue
+        retain = body.retain ?? false
+        set = owner == nil ? .cluster : .tenant
+        current = inspector.trial(of: client)
+        notes = request.describeBans(of: client)
+        if inspector.hasCallback { notes.append("authorisation.http must also allow each action.") }
+        if inspector.hasExternalLogins {
+            notes.append("A token or a login callback can give the client further rules.")
+        }
+    }
+
+    /// Slow for many rules.
+    func answer(draft: AccessTable?) -> JSONValue {
+        var trial = current
+        if let draft { trial.tables[set] = draft }
+        var actions: [(name: String, action: AccessAction)] = [("connect", .connect)]
+        if !isFilter {
+            actions.append(("publish", .publish(topic: topic, qos: qos, retain: retain)))
+        }
+        actions.append(("subscribe", .subscribe(filter: topic, qos: qos)))
+        let results = actions.map { name, action -> JSONValue in
+            let decision = decide(action, trial)
+            let before = draft == nil ? decision : decide(action, current)
+            return .fields([
+                "action": .text(name), "allowed": .flag(decision.isAllowed),
+                "allowedNow": .flag(before.isAllowed), "partly": .flag(decision.isPartial),
+                "set": decision.set.map { .text($0.rawValue) },
+                "line": decision.line.map { .integer($0) },
+                "text": .text(Self.describe(decision, action)),
+            ])
+        }
+        return [
+            "tenant": .text(client.tenant.text), "user": .text(client.user),
+            "notes": .list(notes.map { .text($0) }), "results": .list(results),
+        ]
+    }
+
+    private func decide(_ action: AccessAction, _ trial: RuleTrial) -> RuleTrial.Decision {
+        if case .publish = action,
+            ReservedTopics.forbids(topic.utf8, clientID: client.clientID.utf8)
+        {
+            return .deniedWithoutRule
+        }
+        let decision = trial.decide(action)
+        // A subscription to one topic is useful only if its deliveries are allowed too.
+        guard decision.isPartial, !isFilter else { return decision }
+        return trial.decide(.receive(topic: topic, qos: qos))
+    }
+
+    private static func describe(_ decision: RuleTrial.Decision, _ action: AccessAction) -> String {
+        let rules: String
+        switch decision.set {
+        case nil:
+            return decision.isAllowed
+                ? "Allowed: there are no rules." : "Denied: the topic is reserved for the broker."
+        case .file: rules = "the node's rule file"
+        case .cluster: rules = "the cluster's rules"
+        case .tenant: rules = "the tenant's rules"
+        }
+        if decision.isPartial {
+            return "Allowed, but the client receives only the topics that the rules let it read."
+        }
+        let verdict = decision.isAllowed ? "Allowed" : "Denied"
+        if let line = decision.line { return "\(verdict) by line \(line) of \(rules)." }
+        if action == .connect { return "Allowed: no rule denies it." }
+        return "\(verdict) by the default of \(rules), because no line matches."
+    }
+}

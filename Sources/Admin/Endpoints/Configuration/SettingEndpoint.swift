@@ -1,0 +1,60 @@
+import Policy
+
+/// The endpoint that describes the tenant settings, for forms.
+enum SettingEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/tenant-settings", role: .viewer, scope: .anyKey, list)
+    ]
+
+    /// Each group with the numbers of its settings; see `SettingRow.number`.
+    private static let groups: [(name: String, numbers: [UInt16])] = [
+        ("Protocol", [3, 2, 1, 13, 25, 8, 108, 17, 24, 4]),
+        ("Connections", [109, 111, 107, 104, 35, 140, 141]),
+        ("Sessions", [33, 34, 6, 112, 113, 110]),
+        ("Queues and slow subscribers", [101, 36, 102, 151, 103, 37, 152, 153, 150, 106, 26]),
+        ("Topics and subscriptions", [16, 15, 14, 10, 11, 19, 29, 114, 115, 117, 118, 119, 120]),
+        ("Shared subscriptions", [12, 105, 18, 30, 116, 130]),
+        ("Retained messages", [9, 38, 124, 125, 126, 127, 128, 129]),
+        ("Rates and fan-out", [20, 21, 22, 23, 121, 122, 123, 31, 32]),
+        ("Access and events", [7, 180, 160, 5]),
+        ("Without effect", [27, 28]),
+    ]
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let items = groups.flatMap { group in
+            group.numbers.compactMap(SettingTable.row(number:)).map { describe($0, in: group.name) }
+        }
+        let body: JSONValue = [
+            "groups": .list(groups.map { .text($0.name) }), "items": .list(items),
+        ]
+        return .json(body)
+    }
+
+    private static func describe(_ row: SettingRow, in group: String) -> JSONValue {
+        let (type, choices, range): (String, [String], ClosedRange<Int>?) =
+            switch row.field {
+            case .flag: ("flag", ["true", "false"], nil)
+            case .optionalFlag: ("choice", ["auto", "true", "false"], nil)
+            case .number(_, let range, let unlimited):
+                ("number", unlimited == nil ? [] : ["unlimited"], range)
+            case .optionalNumber(_, let range): ("number", ["auto"], range)
+            case .policy: ("choice", SlowConsumerPolicy.allCases.map(\.name), nil)
+            case .groups, .subscribers: ("text", [], nil)
+            }
+        let standard: JSONValue =
+            switch SettingJSON(row, row.defaultValue) {
+            case .flag(let flag): .flag(flag)
+            case .number(let number): .integer(number)
+            case .string(let text): .text(text)
+            }
+        return .fields([
+            "name": .text(row.name), "group": .text(group), "description": .text(row.meaning),
+            "type": .text(type), "unit": .nonEmpty(row.unit.rawValue), "default": standard,
+            "valid": .text(row.validText), "choices": .list(choices.map { .text($0) }),
+            "minimum": range.map { .integer($0.lowerBound) },
+            "maximum": range.flatMap { $0.upperBound == .max ? nil : .integer($0.upperBound) },
+            "applies": .text(row.effect.explanation),
+        ])
+    }
+}

@@ -1,0 +1,51 @@
+import Base
+import Broker
+import Policy
+
+/// The responses of the cluster's workers to one request, and the nodes whose part is missing.
+struct ClusterResponses: Sendable {
+    var outcomes: [(node: NodeID, outcome: DiagnosticResponse.Outcome)] = []
+    /// The nodes of which a worker did not respond.
+    var unreachable: Set<UInt64> = []
+    /// The nodes whose release does not know the request.
+    var outdated: Set<UInt64> = []
+    /// The members that the request concerns.
+    var nodes: [AdminNode] = []
+
+    func contains(_ outcome: DiagnosticResponse.Outcome) -> Bool {
+        outcomes.contains { $0.outcome == outcome }
+    }
+
+    func name(of node: NodeID) -> String? { nodes.first { $0.node == node }?.name.nonEmpty }
+
+    /// The entries of each node that has sent a journal.
+    var journals: [(node: NodeID, entries: [JournalEntry])] {
+        outcomes.compactMap { node, outcome in
+            if case .entries(let entries) = outcome { (node, entries) } else { nil }
+        }
+    }
+
+    mutating func addMissingNodes(of other: ClusterResponses) {
+        unreachable.formUnion(other.unreachable)
+        outdated.formUnion(other.outdated)
+    }
+
+    // MARK: JSON
+
+    /// An object of `members`, with the ID and the name of the node that it is about.
+    func item(of node: NodeID?, _ members: KeyValuePairs<String, JSONValue?>) -> JSONValue {
+        JSONValue.fields(members).adding([
+            "node": node.map { .number($0.rawValue) },
+            "nodeName": node.flatMap(name(of:)).map { .text($0) },
+        ])
+    }
+
+    /// An object of `members`, with the nodes whose part is missing.
+    func response(_ members: KeyValuePairs<String, JSONValue?>) -> APIResponse {
+        .json(
+            JSONValue.fields(members).adding([
+                "unreachableNodes": .list(unreachable.sorted().map { .number($0) }),
+                "outdatedNodes": .list(outdated.sorted().map { .number($0) }),
+            ]))
+    }
+}

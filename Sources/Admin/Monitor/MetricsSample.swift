@@ -1,0 +1,113 @@
+import Base
+import Broker
+import KV
+import Policy
+
+/// The main metrics of one interval, of a node or summed over nodes.
+///
+/// ```
+///   journal entry:  pairs of numbers, (part << 16 | ID << 8 | bucket) and a value other than 0
+/// ```
+/// Rates are in thousandths per second, so that every value of two nodes can be added.
+struct MetricsSample {
+    private enum Part: UInt64 {
+        case gauge = 1, rate, drops, latency
+
+        func key(_ id: UInt8, bucket: Int = 0) -> UInt64 {
+            rawValue << 16 | UInt64(id) << 8 | UInt64(bucket)
+        }
+    }
+
+    private static let gauges = named([
+        .sessionsLive, .connectionsOpen, .subscriptions, .memoryUsed, .diskFree, .nodes,
+    ])
+    private static let counters = named([
+        .publishesIn, .publishesOut, .bytesIn, .bytesOut, .connectionsAccepted,
+    ])
+    /// Every node counts all members, so this value is not summed.
+    private static let membersKey = Part.gauge.key(MetricID.nodes.rawValue)
+
+    private var values: [UInt64: UInt64] = [:]
+    /// The number of entries that were added.
+    private(set) var entryCount = 0
+
+    init() {}
+
+    init(from before: NodeMetrics, to after: NodeMetrics, seconds: Double) {
+        func rate(_ old: UInt64, _ new: UInt64) -> UInt64 {
+            UInt64(min(Double(new - min(old, new)) * 1_000 / max(seconds, 0.001), 1e17))
+        }
+        for (id, _) in Self.gauges { values[Part.gauge.key(id.rawValue)] = after[id] }
+        for (id, _) in Self.counters {
+            values[Part.rate.key(id.rawValue)] = rate(before[id], after[id])
+        }
+        let earlier = before.drops
+        for (reason, count) in after.drops {
+            values[Part.drops.key(reason)] = rate(earlier[reason] ?? 0, count)
+        }
+        for id in LatencyID.allCases {
+            let pairs = zip(before[latency: id].buckets, after[latency: id].buckets)
+            for (bucket, (old, new)) in pairs.enumerated() where new > old {
+                values[Part.latency.key(id.rawValue, bucket: bucket)] = new - old
+            }
+        }
+    }
+
+    private static func named(_ ids: [MetricID]) -> [(id: MetricID, name: String)] {
+        MetricTable.rows.filter { ids.contains($0.metric) }.map { ($0.metric, $0.family.name) }
+    }
+
+    func entry(at time: UInt64) -> JournalEntry {
+        JournalEntry(time: time, numbers: values.flatMap { $1 == 0 ? [] : [$0, $1] })
+    }
+
+    mutating func add(_ entry: JournalEntry) {
+        entryCount += 1
+        for index in stride(from: 1, to: entry.numbers.count, by: 2) {
+            let (key, value) = (entry.numbers[index - 1], entry.numbers[index])
+            let known = values[key] ?? 0
+            values[key] = key == Self.membersKey ? max(known, value) : known &+ value
+        }
+    }
+
+    /// The size of the cluster at the time.
+    var members: Int { Int(clamping: values[Self.membersKey] ?? 0) }
+
+    /// In seconds, or nil without an observation. Interpolates inside the bucket.
+    func quantile(_ fraction: Double, of id: LatencyID) -> Double? {
+        let counts = (0..<LatencyHistogram.bucketCount).map {
+            Double(values[Part.latency.key(id.rawValue, bucket: $0)] ?? 0)
+        }
+        var (rank, lower) = (fraction * counts.reduce(0, +), 0.0)
+        guard rank > 0 else { return nil }
+        for (count, upper) in zip(counts, LatencyHistogram.bounds) {
+            if rank <= count { return lower + (upper - lower) * rank / count }
+            (rank, lower) = (rank - count, upper)
+        }
+        return lower
+    }
+
+    var json: JSONValue {
+        func rate(_ value: UInt64?) -> JSONValue { .decimal(Double(value ?? 0) / 1_000) }
+        let gauges = Self.gauges.map {
+            JSONMember($1, .number(values[Part.gauge.key($0.rawValue)] ?? 0))
+        }
+        let rates = Self.counters.map { JSONMember($1, rate(values[Part.rate.key($0.rawValue)])) }
+        let drops = DropReason.allCases.compactMap { reason in
+            values[Part.drops.key(reason.rawValue)].map { JSONMember(reason.name, rate($0)) }
+        }
+        return [
+            "gauges": .object(gauges), "rates": .object(rates), "drops": .object(drops),
+            "p50": quantiles(0.5), "p99": quantiles(0.99),
+        ]
+    }
+
+    private func quantiles(_ fraction: Double) -> JSONValue {
+        .object(
+            LatencyID.allCases.compactMap { id in
+                quantile(fraction, of: id).map {
+                    JSONMember("\(id)", .decimal(($0 * 1e6).rounded() / 1e6))
+                }
+            })
+    }
+}

@@ -1,0 +1,104 @@
+import Broker
+import Policy
+
+/// The options of a node's listeners, logins and webhooks that are in force. A reload changes only
+/// the options that can be reloaded, and only in the parts that have not failed.
+///
+/// ```
+///   journal entry:  texts: section, listener, name, value, description
+///                   numbers: 1 if it is the default, 1 if the listener has TLS
+/// ```
+struct RunningOptions: Sendable {
+    enum Section: String {
+        case listeners, authentication, webhooks
+
+        /// How the events of a reload name the part that applies these options.
+        var reloadSubject: String {
+            switch self {
+            case .listeners: NodeAssembly.certificateSubject
+            case .authentication: NodeAssembly.accessSubject
+            case .webhooks: "webhooks"
+            }
+        }
+    }
+
+    private struct Group {
+        let section: Section
+        var options: [ShownOption]
+        var listener = ""
+        var usesTLS = false
+    }
+
+    private var groups: [Group]
+    /// The bound address of each listener, with the port that the kernel chose.
+    var addresses: [String: String] = [:]
+
+    init(_ configuration: Configuration) {
+        let access = ["authentication", "authorisation", "tenancy"]
+        groups = [
+            Group(
+                section: .authentication, options: ShownOption.all(in: access, of: configuration)),
+            Group(
+                section: .webhooks, options: ShownOption.all(in: ["webhooks"], of: configuration)),
+        ]
+        groups += configuration.listeners.map {
+            Group(
+                section: .listeners, options: ShownOption.all(of: $0), listener: $0.name,
+                usesTLS: $0.usesTLS)
+        }
+    }
+
+    mutating func reload(_ configuration: Configuration, failed subjects: [String]) {
+        for fresh in Self(configuration).groups
+        where !subjects.contains(fresh.section.reloadSubject) {
+            let index = groups.firstIndex {
+                ($0.section, $0.listener, $0.usesTLS) == (
+                    fresh.section, fresh.listener, fresh.usesTLS
+                )
+            }
+            guard let index else { continue }
+            groups[index].options = zip(groups[index].options, fresh.options).map {
+                $0.change == .reload ? $1 : $0
+            }
+        }
+    }
+
+    var entries: [JournalEntry] {
+        groups.flatMap { group in
+            group.options.map { option in
+                let bound = option.name == "address" ? addresses[group.listener] : nil
+                let value = String(shortening: option.value.utf8, to: MonitorLimits.optionBytes)
+                let texts = [
+                    group.section.rawValue, group.listener, option.name, bound ?? value,
+                    option.description,
+                ]
+                return JournalEntry(
+                    time: 0, texts: texts,
+                    numbers: [option.isDefault ? 1 : 0, group.usesTLS ? 1 : 0])
+            }
+        }
+    }
+
+    /// The value of a section in a response.
+    static func json(_ section: Section, _ all: [JournalEntry]) -> JSONValue {
+        let entries = all.filter { $0[text: 0] == section.rawValue }
+        guard section == .listeners else { return .list(entries.map(option)) }
+        let listeners = entries.filter { $0[text: 2] == "kind" }.map { kind -> JSONValue in
+            let own = entries.filter { $0[text: 1] == kind[text: 1] && $0 != kind }
+            let address = own.first { $0[text: 2] == "address" }
+            return [
+                "name": .text(kind[text: 1]), "kind": .text(kind[text: 3]),
+                "address": .text(address?[text: 3] ?? ""), "tls": .flag(kind[number: 1] == 1),
+                "options": .list(own.filter { $0 != address }.map(option)),
+            ]
+        }
+        return .list(listeners)
+    }
+
+    private static func option(_ entry: JournalEntry) -> JSONValue {
+        [
+            "name": .text(entry[text: 2]), "value": .text(entry[text: 3]),
+            "description": .text(entry[text: 4]), "isDefault": .flag(entry[number: 0] == 1),
+        ]
+    }
+}

@@ -1,0 +1,84 @@
+import Base
+
+/// Explains what this node's `AccessControl` does with a client. It changes nothing, verifies no
+/// password and calls no outside service. A value that any thread may use.
+package struct AccessInspector: Sendable {
+    package internal(set) var rule = TenantRule()
+    /// Whether a token or a callback can give a login its tenant and further rules.
+    package internal(set) var hasExternalLogins = false
+    package internal(set) var hasCallback = false
+    var fileRules: AccessTable?
+    var fileBans = BanTable()
+    var passwords: PasswordAuthenticator?
+    private let store: ConfigurationStore
+
+    /// The view of a node without files.
+    package init(store: ConfigurationStore) { self.store = store }
+
+    // MARK: Logins
+
+    /// The tenant that a login would get. `isEvident` is false if that tenant does not exist, or is
+    /// only the default, so that the client may belong to another one.
+    package func claimedTenant(
+        of request: AuthenticationRequest
+    ) -> (name: TenantName, isEvident: Bool) {
+        let name = request.username ?? ""
+        let (principal, stored) = (rule.principal(name, request), store.snapshot)
+        let tenant = principal.tenant
+        let isCertified = principal.login?.tenantValue.flatMap(rule.map.tenant(for:)) == tenant
+        let hasPrefix = rule.fromUsername && TenantName.split(name)?.tenant == tenant
+        if !isCertified, !hasPrefix, hasExternalLogins || rule.fromCertificate != .none {
+            return (tenant, false)
+        }
+        let isUser =
+            stored.fingerprint(of: principal.user, in: tenant) != nil
+            || passwords?.fingerprint(of: name) != nil
+        let isNamed = hasPrefix || request.listenerTenant == tenant
+        let exists = store.tenants.isKnown(tenant) || stored.hasUsers(in: tenant)
+        return (tenant, isCertified || isUser || isNamed && exists)
+    }
+
+    /// A client that has logged in as `login`. `tenant` applies unless that name has a prefix.
+    package func identity(
+        login: String, in tenant: TenantName, clientID: String, address: IPAddress?
+    ) -> ClientIdentity {
+        let prefixed = rule.fromUsername ? TenantName.split(login) : nil
+        var principal = Principal(tenant: prefixed?.tenant ?? tenant, user: prefixed?.user ?? login)
+        principal.login = Login(
+            name: login, method: .anonymous, prefixNamesTenant: rule.fromUsername)
+        return ClientIdentity(principal, clientID: clientID, address: address)
+    }
+
+    // MARK: Bans
+
+    package func isBannedInFile(_ client: ClientIdentity, _ now: WallTime) -> Bool {
+        fileBans.bans(client, now)
+    }
+
+    package func storedBans(of client: ClientIdentity, _ now: WallTime) -> [StoredBan] {
+        let stored = store.snapshot
+        guard stored.bans(client, now) else { return [] }
+        var targets: [StoredBan.Target] = [.client(client.clientID), .user(client.user)]
+        targets += client.qualifiedNames.map { .user($0.text) }
+        if let address = client.address {
+            targets += (0...128).compactMap { count in
+                IPNetwork(address: address.prefix(count), prefixCount: count).map { .network($0) }
+            }
+        }
+        return [client.tenant, nil].flatMap { tenant in
+            targets.compactMap { stored.ban($0, in: tenant)?.record }.filter { now < $0.until }
+        }
+    }
+
+    // MARK: Rules
+
+    /// The rules that are in force for a client.
+    package func trial(of client: ClientIdentity) -> RuleTrial {
+        var trial = RuleTrial(client)
+        let stored = store.ruleTables
+        trial.tables[.file] = fileRules
+        trial.tables[.cluster] = stored[nil]?.table
+        trial.tables[.tenant] = stored[client.tenant]?.table
+        return trial
+    }
+}
