@@ -40,7 +40,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             loadedBans = files.bans
             bans = files.bans
             warnings =
-                files.passwords.warnings.messages + files.bans.warnings.messages
+                files.passwords.warnings(with: configuration.authentication).messages
+                + files.bans.warnings.messages
                 + (files.rules?.warnings.messages ?? [])
         }
     }

@@ -23,7 +23,8 @@ package enum PolicyFiles {
     package static func warnings(_ configuration: Configuration) -> [String] {
         let authorisation = configuration.authorisation
         let all: [FileWarnings?] = [
-            try? passwords(configuration.authentication.passwordFile).warnings,
+            try? passwords(configuration.authentication.passwordFile)
+                .warnings(with: configuration.authentication),
             try? bans(configuration.authentication.banFile).warnings,
             try? rules(authorisation.file, format: authorisation.format).warnings,
             try? APIKeyTable.read(configuration.admin.apiKeyFile).warnings,

@@ -44,7 +44,7 @@ struct ClientsCommand: ParsableCommand {
             ])
             var report = try fetch(tenant.add(to: path), client)
             guard !options.json else { return report }
-            let names = client.seesWholeCluster ? NodeNames(client) : NodeNames()
+            let names = NodeNames.ifAllowed(client)
             let rows = try names.apply(to: report.json).items("items").map { session in
                 let connection = session["connection"] ?? .null
                 return Self.columns.map { session.cell($0.value) }
@@ -86,7 +86,7 @@ struct ClientsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try find(client)
-            let names = client.seesWholeCluster ? NodeNames(client) : NodeNames()
+            let names = NodeNames.ifAllowed(client)
             let found = names.apply(to: response)
             let subscriptions = try found.items("subscriptions")
             let parts: [String?] = [

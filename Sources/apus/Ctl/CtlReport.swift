@@ -14,12 +14,6 @@ struct CtlReport {
 
     private static let unchangedText = "Nothing was changed."
 
-    func unchanged(if condition: Bool) -> CtlReport {
-        var report = self
-        report.isUnchanged = condition
-        return report
-    }
-
     /// Reports that the subject, such as "The balancer", is now in a state, or already was.
     static func state(_ subject: String, is state: String, already: Bool, json: JSONValue)
         -> CtlReport

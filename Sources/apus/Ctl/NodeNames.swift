@@ -5,12 +5,18 @@ import Admin
 /// A node keeps its ID if its name is unknown, or if another node has the same name.
 struct NodeNames {
     /// The members of responses that hold a node's ID, or a list of them.
-    private static let members: Set = ["node", "targetNode", "leader", "voters", "learners"]
+    private static let members: Set = [
+        "node", "targetNode", "leader", "voters", "learners", "unreachableNodes", "outdatedNodes",
+    ]
 
     private var names: [Int: String] = [:]
 
-    /// Keeps every ID.
-    init() {}
+    /// For commands that a tenant's key may run. Such a key sees only IDs.
+    static func ifAllowed(_ client: APIClient) -> NodeNames {
+        client.seesWholeCluster ? NodeNames(client) : NodeNames()
+    }
+
+    private init() {}
 
     /// A command does not fail for want of names.
     init(_ client: APIClient) {

@@ -79,7 +79,8 @@ struct TraceCommand: CtlSubcommand {
             }
             let nodes = batch.cell("unreachableNodes")
             if nodes != missing, nodes != "-" {
-                Terminal.printError("warning: no records from node \(nodes)")
+                let names = NodeNames.ifAllowed(api).apply(to: batch).cell("unreachableNodes")
+                Terminal.printError("warning: no records from node \(names)")
             }
             missing = nodes
             if batch["finished"] == .flag(true) { return count }

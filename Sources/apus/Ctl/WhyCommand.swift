@@ -12,7 +12,7 @@ struct WhyCommand: CtlSubcommand {
     @Option(help: "The client ID of the receiver.") var client: String?
     @Option(help: "The name of a sink, instead of --client.") var sink: String?
     @Option(help: "The topic of the message, without wildcards.") var topic: String?
-    @Option(help: "The QoS with which it is published.") var qos = 1
+    @Option(help: "The QoS with which it is published.", completion: .qos) var qos = 1
     @Option(help: "The size of its payload in bytes.") var size = 0
     @Option(help: "The client ID of the publisher, to check it too.") var publisher: String?
     @Option(help: "The client's user name, to check its bans.") var user: String?
@@ -40,7 +40,7 @@ struct WhyCommand: CtlSubcommand {
         lines += Self.refusals(response["refusals"]?.list ?? [])
         if topic != nil { lines += Self.drops(try response.items("drops")) }
         return CtlReport(
-            json: response, text: lines.joined(separator: "\n"), notes: Self.notes(response))
+            json: response, text: lines.joined(separator: "\n"), notes: Self.notes(response, api))
     }
 
     private static func refusals(_ refusals: [JSONValue]) -> [String] {
@@ -57,13 +57,13 @@ struct WhyCommand: CtlSubcommand {
             + drops.map { "  \($0.cell("lastAt"))  \($0.cell("reason"))  \($0.cell("text"))" }
     }
 
-    private static func notes(_ response: JSONValue) -> [String] {
+    private static func notes(_ response: JSONValue, _ api: APIClient) -> [String] {
         let causes = [
             ("unreachableNodes", "did not respond, so its drops and refused CONNECTs are missing"),
             ("outdatedNodes", "runs an older release, so its refused CONNECTs are missing"),
         ]
         return causes.filter { response[$0.0]?.list?.isEmpty == false }.map {
-            "warning: node \(response.cell($0)) \($1)"
+            "warning: node \(NodeNames.ifAllowed(api).apply(to: response).cell($0)) \($1)"
         }
     }
 }

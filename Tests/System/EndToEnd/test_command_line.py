@@ -49,6 +49,11 @@ class WithoutNodeTests(unittest.TestCase):
         self.assertIn(str(file), apus("serve", "-c", file, "--print-config").stdout)
         self.assertEqual(apus("check", file, "-c", file).returncode, 64)
 
+    def test_an_empty_password_file_is_normal_beside_stored_users(self):
+        file = f"--set=authentication.passwordFile={self.cluster.write('passwords', '')}"
+        self.assertEqual(apus("check", file, "--set=authentication.order=store,password").stderr, "")
+        self.assertIn("has no users", apus("check", file, "--set=authentication.order=password").stderr)
+
     def test_a_secret_that_cannot_be_printed_leaves_the_file_unchanged(self):
         for command, *flags in (["apikey"], ["passwd", "--generate"]):
             file = self.cluster.directory / command

@@ -49,6 +49,11 @@ package struct PasswordTable: Equatable, Sendable {
         }
     }
 
+    /// The warnings for a node with these options. Beside stored users, an empty file is normal.
+    func warnings(with options: Configuration.Authentication) -> FileWarnings {
+        entries.isEmpty && options.order.contains(.store) ? FileWarnings() : warnings
+    }
+
     /// Error messages never repeat the text after the colon, which may be a password. Without a
     /// hash after it, the colon may itself be part of a password.
     private static func parse(
