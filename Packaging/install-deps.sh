@@ -83,9 +83,16 @@ if [ "${1:-}" = "--examples" ] || [ "${1:-}" = "--slow-examples" ]; then
 fi
 
 if [ "${1:-}" = "--slow-examples" ]; then
-    for program in chromium haproxy nginx npm prometheus; do need_command "$program" "$program"; done
-    need_command javac default-jdk-headless
-    need_command mvn maven
+    for program in chromium esbuild haproxy nginx prometheus; do need_command "$program" "$program"; done
+    for module in mqtt buffer events process url util; do
+        [ -d "/usr/share/nodejs/$module" ] || missing+=("node-$module")
+    done
+    need_command node nodejs
+    need_command cc gcc
+    need_header MQTTClient.h libpaho-mqtt-dev
+    need_command go golang-go
+    [ -d /usr/share/gocode/src/github.com/eclipse/paho.mqtt.golang ] ||
+        missing+=(golang-github-eclipse-paho.mqtt.golang-dev)
     python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
 fi
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind

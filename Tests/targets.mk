@@ -308,6 +308,7 @@ power-cuts: deps ## discard the unsynced writes of a node under random clients [
 	$(call build,check-history)
 	Tests/PowerCut/run.sh $(ROUNDS)
 
+.PHONY: manual-check slow-examples
 manual-check: ## check the links, size and markup of the manual
 	python3 -B -m unittest discover --start-directory Tests/System/Examples
 

@@ -17,8 +17,8 @@ A page is one procedure, unless a comment begins another. The other comments sta
 
 Every `yaml` block must be a valid configuration of a node, unless it defines a sink or source.
 
-The temporary directory has the repository's Makefile and a stand-in for `swift`, so `make run` starts the given binary
-and nothing is built or installed. Exits with 1 if an example fails. Without the privilege to create a network
+The temporary directory has the repository's Makefile and the programs in StandIns, so `make run` starts the given
+binary and builds nothing. Exits with 1 if an example fails. Without the privilege to create a network
 namespace, it checks only the YAML, prints "skipped" and exits with 0.
 """
 
@@ -60,15 +60,9 @@ link set lan-peer up
 """
 # Bash reports a killed background job whenever it notices, which may be during a later example.
 JOB_NOTICE = re.compile(r"^.*: line \d+: +\d+ Killed .*\n", re.MULTILINE)
-SWIFT_STAND_IN = """#!/bin/sh
-case "$*" in
-    "build "*) ;;
-    *) echo "the stand-in for swift does not support: swift $*" >&2; exit 1 ;;
-esac
-"""
-BROWSER_STAND_IN = """#!/bin/sh
-chromium --headless --no-sandbox --disable-background-networking --remote-debugging-port=0 "$1" >browser.log 2>&1 &
-"""
+STAND_INS = Path(__file__).resolve().parent / "StandIns"
+# Where Node.js and Go find Debian's client libraries.
+LIBRARIES = {"NODE_PATH": "/usr/share/nodejs", "GOPATH": "/usr/share/gocode", "GO111MODULE": "off"}
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
@@ -114,11 +108,10 @@ class Workspace:
         for makefile in ["Makefile", "Tests/targets.mk"]:
             shutil.copy(REPOSITORY / makefile, self.clone / makefile)
         write_program(self.clone / "Packaging/install-deps.sh", "#!/bin/sh\n")
-        write_program(root / "bin/swift", SWIFT_STAND_IN)
-        write_program(root / "bin/xdg-open", BROWSER_STAND_IN)
-        folders = [root / "bin", *([products] if has_apus_on_path else []), SYSTEM_PATH]
+        folders = [STAND_INS, *([products] if has_apus_on_path else []), SYSTEM_PATH]
         # Nothing else is inherited: proxy variables, APUS_ options and make's flags would change the examples.
         self.environment = {"PATH": ":".join(map(str, folders)), "HOME": str(root), "TMPDIR": str(root), "LC_ALL": "C"}
+        self.environment |= LIBRARIES
         self.download_shell = self.open_shell(dict(os.environ))
 
     @functools.cached_property
