@@ -89,6 +89,29 @@ struct TimerWheelTests {
         }
     }
 
+    @Test("a crowded slot is emptied over several calls, and its timers can be cancelled meanwhile")
+    func crowdedSlot() {
+        var wheel = TimerWheel(now: .zero)
+        let (count, now) = (3 * TimerWheel.movesMax, Instant(nanoseconds: 99_000_000_000))
+        var ids: [TimerID] = []
+        for token in 0..<count {
+            ids.append(
+                wheel.schedule(at: Instant(nanoseconds: 90_000_000_000), token: UInt64(token)))
+        }
+        wheel.advance(to: now)
+        let cancelled = [0, TimerWheel.movesMax, count - 1]
+        for token in cancelled { wheel.cancel(ids[token]) }
+        var (fired, most): ([Int], Int) = ([], 0)
+        while wheel.nextDeadline <= now {
+            wheel.advance(to: now)
+            let before = fired.count
+            while let due = wheel.popDue() { fired.append(Int(due.token)) }
+            most = max(most, fired.count - before)
+        }
+        let isInOrder = fired == (0..<count).filter { !cancelled.contains($0) }
+        #expect(isInOrder && most <= TimerWheel.movesMax)
+    }
+
     @Test("timers of one tick fire in the order in which they were scheduled")
     func keepsOrder() {
         var wheel = TimerWheel(now: .zero)
