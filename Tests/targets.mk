@@ -6,7 +6,7 @@
 	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
 	elections digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
-	partitions presence \
+	fleet turns partitions presence \
 	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples login-cost
 
 # These variables tell the scripts where the programs are.
@@ -185,6 +185,16 @@ bench-targets: ## measure the tables of Docs/Internals/PERFORMANCE.md [ARGS="--o
 	$(call build,apus)
 	$(call build,apus-perf)
 	Perf/targets.py --build $(PROGRAMS) $(ARGS)
+
+turns: ## fail if a million connections make the turns of a worker longer [ARGS=200000]
+	@Packaging/install-deps.sh --bench
+	$(call build,apus-bench)
+	$(PROGRAMS)/apus-bench turns $(ARGS)
+
+fleet: deps ## connect 200,000 clients to 15 nodes at once, and kill a node [ARGS="--rate 500"]
+	$(call build,apus)
+	$(call build,apus-perf)
+	$(PROGRAMS)/apus-perf fleet --connections 200000 --front-nodes 12 $(ARGS)
 
 cluster-costs: deps ## measure CPU and latency per message on three nodes [ARGS="--rounds 5"]
 	$(call build,apus)

@@ -19,6 +19,8 @@ enum BenchProgram {
         case "instructions": _ = measure(prefix: rest.first ?? "")
         case "check": exit(check(path(rest)) ? 0 : 1)
         case "baselines": exit(write(path(rest)) ? 0 : 1)
+        case "turns": exit(LongestTurns.check(rest) ? 0 : 1)
+        case "lifetime": LongestTurns.runOnce(rest)
         case .some(let prefix): report(beginning(with: prefix))
         }
     }
@@ -27,6 +29,7 @@ enum BenchProgram {
 
     private static func list() {
         Output.line("apus-bench NAME | all | instructions NAME | check | baselines | count NAME N")
+        Output.line("apus-bench turns [CONNECTIONS] | lifetime CONNECTIONS [TURN...]")
         for scenario in ScenarioTable.all {
             Output.line("  \(Output.pad(scenario.name, 30)) \(scenario.what)")
         }

@@ -17,7 +17,7 @@ enum CountedRun {
         let text: String
     }
 
-    private static let program = "./apus-bench"
+    static let program = "./apus-bench"
 
     /// Makes glibc use the SSE2 versions of `memcpy` and related functions, which every x86-64
     /// processor has. It also rules out `rep movsb`, which callgrind counts once for each byte.
@@ -40,16 +40,8 @@ enum CountedRun {
     /// Returns every cost of the scenarios whose names begin with `prefix`. Heavy scenarios have no
     /// instruction count.
     static func costs(prefix: String = "") throws(Failure) -> [(name: String, cost: Cost)] {
-        guard let valgrind = Program.find("valgrind") else {
-            throw Failure(text: "valgrind is not in PATH; run Packaging/install-deps.sh --bench")
-        }
-        guard let folder = Program.temporaryFolder() else {
-            throw Failure(text: "cannot create a temporary folder; check TMPDIR")
-        }
+        let (valgrind, folder) = try prepare()
         defer { Program.remove(folder) }
-        guard Program.install(at: "\(folder)/\(program)") else {
-            throw Failure(text: "cannot copy the program to \(folder)")
-        }
         let counted = [program, "counted"]
         try run([valgrind] + Callgrind.options + counted + ["instructions", prefix], in: folder)
         let totals = Callgrind.totals(in: folder)
@@ -64,9 +56,24 @@ enum CountedRun {
         }
     }
 
+    /// Finds valgrind, and creates a folder with the program. The caller removes the folder.
+    static func prepare() throws(Failure) -> (valgrind: String, folder: String) {
+        guard let valgrind = Program.find("valgrind") else {
+            throw Failure(text: "valgrind is not in PATH; run Packaging/install-deps.sh --bench")
+        }
+        guard let folder = Program.temporaryFolder() else {
+            throw Failure(text: "cannot create a temporary folder; check TMPDIR")
+        }
+        guard Program.install(at: "\(folder)/\(program)") else {
+            Program.remove(folder)
+            throw Failure(text: "cannot copy the program to \(folder)")
+        }
+        return (valgrind, folder)
+    }
+
     /// Returns the output of the command.
     @discardableResult
-    private static func run(_ words: [String], in folder: String) throws(Failure) -> String {
+    static func run(_ words: [String], in folder: String) throws(Failure) -> String {
         let status = Program.run(words, environment: environment, in: folder)
         let output = Program.read("\(folder)/\(Program.outputName)") ?? ""
         guard status == 0 else {

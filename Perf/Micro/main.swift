@@ -6,5 +6,7 @@
 //   apus-bench check [TABLE]     checks every scenario against its ceilings
 //   apus-bench baselines [TABLE] writes the measured costs as the new ceilings
 //   apus-bench count NAME N      performs N operations once, for running callgrind manually
+//   apus-bench turns [N]         compares the longest turns with N connections and with a tenth
+//   apus-bench lifetime N [T...] lists the slowest turns; under callgrind, dumps the turns T
 
 BenchProgram.run(Array(CommandLine.arguments.dropFirst()))

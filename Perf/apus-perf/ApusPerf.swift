@@ -17,7 +17,8 @@ struct ApusPerf: ParsableCommand {
             PublishCommand.self, SubscribeCommand.self, ConnectCommand.self, IdleCommand.self,
             StormCommand.self, RetainCommand.self, OfflineCommand.self, MixedCommand.self,
             FairnessCommand.self, PresetCommand.self, AutoRateCommand.self, ReportCommand.self,
-            CompareCommand.self, ForwarderCommand.self,
+            CompareCommand.self, ForwarderCommand.self, FleetCommand.self,
+            FleetGeneratorCommand.self,
         ],
         helpNames: .long)
 

@@ -59,6 +59,13 @@ package struct AdminProbe: Sendable {
         request("GET", "/metrics", "").flatMap { $0.hasPrefix("HTTP/1.1 200") ? $0 : nil }
     }
 
+    /// The body of the response to a GET request; nil if no response arrives.
+    func body(_ path: String) -> String? {
+        guard let response = request("GET", path, ""), let gap = response.firstRange(of: "\r\n\r\n")
+        else { return nil }
+        return String(response[gap.upperBound...])
+    }
+
     /// Sends a request with a JSON body and returns the status; nil if no response arrives.
     func status(_ method: String, _ path: String, body: String = "") -> Int? {
         request(method, path, body).flatMap { Int($0.dropFirst("HTTP/1.1 ".count).prefix(3)) }
