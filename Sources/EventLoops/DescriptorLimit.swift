@@ -2,9 +2,6 @@ import Base
 import CLinux
 
 /// How many files and sockets the process may have open.
-///
-/// The limit must be raised before the loops start, because io_uring reads it when it begins to
-/// accept.
 package enum DescriptorLimit {
     /// The highest limit worth requesting. Apus's tables cannot use more descriptors, and the
     /// kernel's own limit is not much higher.

@@ -4,7 +4,7 @@ import CLinux
 /// Accepts connections. The number accepted per turn is bounded, and accepting pauses when file
 /// descriptors run out.
 extension EventLoop {
-    /// epoll: accepts up to `acceptsPerTurn` pending connections from a readable listener.
+    /// Accepts up to `acceptsPerTurn` pending connections from a readable listener.
     func acceptAll(_ number: Int) {
         guard number < listeners.count, listeners[number].descriptor >= 0 else { return }
         var peer = sockaddr_storage()
@@ -45,7 +45,6 @@ extension EventLoop {
     }
 
     /// Stops accepting on a listener for `span`. New connections wait in the listen backlog.
-    /// Connections that the kernel has already accepted are still delivered.
     package func pauseAccepting(_ number: Int, for span: Duration) {
         guard listeners[number].descriptor >= 0, !listeners[number].isPaused else { return }
         poller.unwatchListener(listeners[number].descriptor, number: number)
@@ -60,24 +59,11 @@ extension EventLoop {
         handler?.acceptPaused(listener: number, reason: reason)
     }
 
-    /// io_uring: handles one completion of the multishot accept, which carries a connection or
-    /// terminates the request.
-    func completeAccept(_ number: Int, result: Int32, isLast: Bool) {
-        if result >= 0 {
-            var peer = sockaddr_storage()
-            var size: UInt32 = 0
-            if listeners[number].descriptor < 0 || apus_peer_address(result, &peer, &size) < 0 {
-                // The connection was reset before it was accepted, or accepted after the listener
-                // was closed.
-                System.close(result)
-            } else {
-                take(result, listener: number, peer: PeerAddress(peer))
-            }
-        } else if System.isExhaustion(-result) {
-            acceptFailed(number, -result)
-        }
-        guard isLast else { return }
+    /// io_uring: accepts as epoll does, and polls again. A multishot accept would put a whole storm
+    /// of connections into the completion queue, ahead of the links to other nodes.
+    func completeListenerPoll(_ number: Int) {
         listeners[number].isArmed = false
+        if !listeners[number].isPaused { acceptAll(number) }
         if listeners[number].descriptor >= 0, !listeners[number].isPaused {
             watchListener(number)
         }
@@ -99,7 +85,7 @@ extension EventLoop {
         handler?.acceptResumed(listener: number)
         switch poller {
         case .epoll: watchListener(number)
-        // An accept that is being cancelled still reports a final completion, which re-arms the
+        // A poll that is being cancelled still reports a final completion, which re-arms the
         // listener.
         case .uring: if !listeners[number].isArmed { watchListener(number) }
         }

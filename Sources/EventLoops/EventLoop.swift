@@ -39,7 +39,7 @@ package final class EventLoop {
         var isOpen: Bool
         /// See `ListenerOptions.isAlwaysOpen`.
         var isAlwaysOpen: Bool
-        /// io_uring: a multishot accept is in flight, though it may be in the process of being
+        /// io_uring: a poll request is in flight, though it may be in the process of being
         /// cancelled.
         var isArmed = false
         /// See `ListenerOptions.handshakeTime`.
@@ -286,8 +286,7 @@ package final class EventLoop {
         case .ready(let id, let read, let write, let ended):
             handleReadiness(id, read: read, write: write, ended: ended)
         case .acceptable(let listener): acceptAll(listener)
-        case .accepted(let listener, let result, let isLast):
-            completeAccept(listener, result: result, isLast: isLast)
+        case .listenerPolled(let listener): completeListenerPoll(listener)
         case .received(let id, let count, let buffer, let isLast):
             completeReceive(id, count: count, buffer: buffer, isLast: isLast)
         case .receivable(let id): completeInputPoll(id)

@@ -7,9 +7,8 @@ enum PollEvent {
     case ready(ConnectionID, read: Bool, write: Bool, ended: Bool)
     /// epoll: a listener has pending connections.
     case acceptable(listener: Int)
-    /// io_uring: `result` is the new descriptor or a negated errno. `isLast` is true if the
-    /// multishot accept has terminated.
-    case accepted(listener: Int, result: Int32, isLast: Bool)
+    /// io_uring: the poll request of a listener has completed or was cancelled.
+    case listenerPolled(Int)
     /// io_uring: bytes were received into a provided buffer, which the loop must return.
     case received(ConnectionID, count: Int, buffer: UInt32, isLast: Bool)
     /// io_uring: the poll request that stands in for a receive has completed, so the socket can be

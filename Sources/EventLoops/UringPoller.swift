@@ -1,9 +1,9 @@
 import Base
 import CLinux
 
-/// The io_uring poller. It uses multishot accept, multishot receive into provided buffers, sends
-/// through the ring, one submit-and-wait per turn, and cancellation on close. The ring has a single
-/// issuer and deferred task running, so completions are posted only inside this loop's `wait`.
+/// The io_uring poller. It uses multishot receive into provided buffers, sends through the ring,
+/// polls for listeners, one submit-and-wait per turn, and cancellation on close. The ring has a
+/// single issuer and deferred task running, so completions are posted only in this loop's `wait`.
 ///
 /// ```
 ///   provided buffer:  | headroom 2 KiB | received bytes ... |
@@ -87,7 +87,7 @@ struct UringPoller {
     func watchListener(_ descriptor: Int32, number: Int) {
         makeRoom()
         let token = Poller.token(.listener, UInt64(number))
-        apus_uring_accept(&state.pointee.uring, descriptor, token)
+        apus_uring_poll_readable(&state.pointee.uring, descriptor, token)
     }
 
     func watchDatagrams(_ descriptor: Int32, number: Int) {
@@ -220,9 +220,7 @@ struct UringPoller {
             return .received(
                 id, count: Int(completion.result),
                 buffer: apus_uring_buffer_of(completion.flags), isLast: isLast)
-        case .listener:
-            return .accepted(
-                listener: Int(payload), result: completion.result, isLast: isLast)
+        case .listener: return .listenerPolled(Int(payload))
         case .wake:
             if isLast { watchWake(state.pointee.wake) }
             return .woken

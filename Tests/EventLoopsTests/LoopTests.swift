@@ -46,6 +46,19 @@ struct LoopTests {
         #expect(left == 0 && rig.loop.isIdle)
     }
 
+    @Test("a turn accepts only a part of the listen backlog", arguments: PollerKind.backends)
+    func acceptBudget(poller: PollerKind) throws {
+        let rig = try LoopRig(poller) { $0.acceptsPerTurn = 2 }
+        let clients = (0..<9).map { _ in LoopbackClient(port: rig.port) }
+        var before = 0
+        rig.run {
+            #expect(rig.handler.open.count <= before + 2)
+            before = rig.handler.open.count
+            return before == clients.count
+        }
+        #expect(before == clients.count)
+    }
+
     @Test("mail from a loop to itself arrives in the next turn", arguments: PollerKind.backends)
     func ownMail(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -321,7 +334,6 @@ struct LoopTests {
     )
     func descriptorExhaustion() async {
         await #expect(processExitsWith: .success) {
-            // io_uring reads the limit when accepting is armed, so it is lowered first.
             exitUnless(11, apus_set_descriptor_limit(200) == 0)
             for poller in PollerKind.backends {
                 let rig = try LoopRig(poller) { $0.acceptPause = .milliseconds(5) }
@@ -332,8 +344,7 @@ struct LoopTests {
                 var taken: [Int32] = []
                 while case let copy = apus_duplicate(2), copy >= 0 { taken.append(copy) }
                 exitUnless(12, rig.run { rig.loop.counters.acceptPauses >= 2 })
-                // io_uring may have accepted some of them before the descriptors ran out.
-                exitUnless(13, (1..<5).contains(rig.handler.open.count))
+                exitUnless(13, rig.handler.open.count == 1)
                 first.send([5])
                 exitUnless(14, rig.collect(first, count: 1) == [5])
                 for copy in taken { apus_close(copy) }

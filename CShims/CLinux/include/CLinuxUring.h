@@ -96,12 +96,6 @@ static inline void apus_uring_return_buffer(struct apus_uring *uring, uint32_t i
     io_uring_buf_ring_advance(uring->buffers, 1);
 }
 
-static inline void apus_uring_accept(struct apus_uring *uring, int listener, uint64_t token) {
-    struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
-    io_uring_prep_multishot_accept(entry, listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    entry->user_data = token;
-}
-
 static inline void apus_uring_receive(struct apus_uring *uring, int descriptor, uint64_t token) {
     struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
     io_uring_prep_recv(entry, descriptor, NULL, 0, 0);
