@@ -15,7 +15,8 @@ struct CommandPath {
     var text: String { words.joined(separator: " ") }
 
     var children: [CommandPath] {
-        command.configuration.subcommands.map { CommandPath($0, below: words) }
+        command.configuration.subcommands.filter { $0.configuration.shouldDisplay }
+            .map { CommandPath($0, below: words) }
     }
 
     var descendants: [CommandPath] { children.flatMap { [$0] + $0.descendants } }
