@@ -104,11 +104,15 @@ extension Problem {
             self.init(
                 .conflict, code, "the node is down; use `node evict`, not `node leave`")
         case .nodeLast:
-            self.init(.conflict, code, "this is the last live node; no other node could take over")
+            self.init(
+                .conflict, code,
+                "this is the last live node that stores data, or the last that serves clients; no "
+                    + "other node could take over")
         case .clusterExists:
             self.init(
                 .conflict, code,
-                "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes")
+                "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes, "
+                    + "or is a front node, which can only join one")
         case .nodeNeeded:
             self.init(
                 .conflict, code,

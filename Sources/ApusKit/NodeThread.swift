@@ -81,7 +81,7 @@ struct NodeThread {
     /// Stops the node where `apus serve` would restart or exit its process.
     private func handle(_ change: NodeEnvironment.MembershipChange) {
         switch change {
-        case .fenced, .recovered: lifetime.end(.restartRequired, isGraceful: false)
+        case .fenced, .recovered, .rejoining: lifetime.end(.restartRequired, isGraceful: false)
         case .left: lifetime.end(.removed, isGraceful: true)
         case .removed: lifetime.end(.removed, isGraceful: false)
         }

@@ -44,7 +44,7 @@ enum BifroMQTopology {
     static func storeNodes(_ request: BifroMQRequest) async throws -> APIResponse {
         // BifroMQ says "Service" here, and "Store" elsewhere.
         _ = try store(request, noun: "Service")
-        return .json(try await nodes(request).map { Server($0) })
+        return .json(try await nodes(request).filter(\.role.storesData).map { Server($0) })
     }
 
     /// Lists the ranges of a store that have a replica on one node.

@@ -87,17 +87,21 @@ private struct NodeList: Encodable {
 
 private struct NodeSummary: Encodable {
     let id: UInt64
-    let name, address, state, version, clientAddress: String
+    let name, address, role, state, version, clientAddress: String
     let isAnswering, isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
+    let isSelf, isJoining: Bool
     let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
 
     init(_ node: AdminNode, _ health: WorkerHealth) {
         id = node.node.rawValue
         name = node.name
         address = node.address
+        role = node.role.rawValue
         state = "\(node.state)"
         version = node.itself.version
         clientAddress = node.itself.clientAddress
+        isSelf = node.isAnswering
+        isJoining = node.isJoining
         isAnswering = node.isAnswering
         isDrained = node.isDrained
         isReachable = node.isReachable
@@ -106,9 +110,9 @@ private struct NodeSummary: Encodable {
             health.view.excluded.contains(node.node)
             || node.isReachable && health.view.outside.contains(node.node)
                 && !health.view.brokenLinks.isEmpty
-        isCatchingUp = health.view.lagging.contains(node.node)
+        isCatchingUp = !node.isJoining && health.view.lagging.contains(node.node)
         isDiskFull = node.itself.isDiskFull
-        starts = Int(clamping: node.epoch.rawValue)
+        starts = node.role == .front ? 1 : Int(clamping: node.epoch.rawValue)
         rangesLed = Int(node.rangesLed)
         rangesVoted = Int(node.rangesVoted)
         rangesFollowed = Int(node.rangesFollowed)

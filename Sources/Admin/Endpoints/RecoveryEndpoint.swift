@@ -23,7 +23,7 @@ enum RecoveryEndpoint {
         + "the lost nodes had is lost, even if it was acknowledged, and messages may be "
         + "delivered again. If any range is recovered, every surviving node restarts and its "
         + "clients reconnect. The lost nodes are removed permanently and must not be restarted "
-        + "with their data."
+        + "with their data. Front nodes restart in any case."
 
     static func recover(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
@@ -86,6 +86,10 @@ enum RecoveryEndpoint {
                 .conflict, "nodeSilent", "nodes not listed as lost are not responding: \(nodes)")
         case .unknown: Problem(.notFound, "notFound", "node not found: \(nodes)")
         case .busy: Problem.busy
+        case .front:
+            Problem(
+                .conflict, "frontNode",
+                "a front node cannot recover the cluster; ask a node with the role full or store")
         }
     }
 }

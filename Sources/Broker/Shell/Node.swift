@@ -85,6 +85,8 @@ package struct NodeOptions: Sendable {
     package var nodeWasFenced: @Sendable () -> Void = {}
     /// Called instead of `nodeWasFenced` after a range recovery.
     package var hasRecovered: @Sendable () -> Void = {}
+    /// Called on any thread when the node must start again under a new identity.
+    package var mustRejoin: @Sendable (_ reason: String) -> Void = { _ in }
     /// Restarts the process after the state store was found damaged. Called on any thread. If it is
     /// nil, the process exits instead.
     package var restartAfterDamage: (@Sendable (_ reason: String) -> Void)?
@@ -107,6 +109,8 @@ package struct NodeOptions: Sendable {
     /// The number of nodes that replicate the cluster's routes and retained messages. The other
     /// nodes query them.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// The configured role. A node may have to hand over its replicas before it is a front node.
+    package var role = NodeRole.full
     /// This node's failure domain, or empty.
     package var zone = ""
     /// The name by which operators know this node.
@@ -357,6 +361,7 @@ extension NodeOptions {
         options.votersMax = votersMax
         options.copiesMax = copiesMax
         options.zone = zone
+        options.role = role
         options.name = name
         options.versions = versions
         options.peerDirectory = peerDirectory

@@ -13,6 +13,7 @@ package struct ClusterError: Error, CustomStringConvertible {
 /// Bootstraps or joins a cluster, before the node's loops run.
 ///
 /// ```
+///   a front node, now or before -> see `NodeOptions+Roles`
 ///   the disk lists cluster nodes -> rejoins them, wherever they are now (`SeedSearch`)
 ///   cluster.nodes -> bootstraps a cluster with those nodes, once
 ///   cluster.join  -> asks the seeds for their cluster ID, and is admitted by them later;
@@ -94,7 +95,7 @@ extension NodeOptions {
     ) throws(StoreError) -> Bool {
         let known = try directory.nodes()
         guard var plan = cluster, let address = plan.options.address else {
-            guard known.count < 2 else {
+            guard known.count < 2, !directory.isDisposable else {
                 throw StoreError(
                     .foreign, directory.path,
                     "belongs to a cluster node, so listeners.links must be set")
@@ -107,6 +108,7 @@ extension NodeOptions {
         initialMembers = [plan.node: address]
         let seeds = configuration.join.filter { $0 != .address(address) }
         defer { cluster = plan }
+        if try joinAnew(&plan, directory, configuration, notice) { return false }
         if !known.isEmpty {
             plan.cluster = directory.identity.cluster
             plan.peers = known.filter { $0.key != plan.node }.mapValues { ListenerAddress($0) }
@@ -134,6 +136,10 @@ extension NodeOptions {
 
     // MARK: Bootstrap
 
+    private static let cannotBootstrap =
+        "already holds data, and only empty nodes can bootstrap a cluster together. To keep the "
+        + "data, remove cluster.nodes, and let empty nodes join this one with cluster.join"
+
     /// Waits until every listed node has agreed to bootstrap the cluster, unless this node's disk
     /// shows that this has already happened.
     private mutating func found(
@@ -143,7 +149,10 @@ extension NodeOptions {
         guard list.nodes.map(InitialMemberList.id).contains(plan.node) else {
             throw StoreError(
                 .foreign, directory.path,
-                "belongs to a different node than the one that listeners.links names")
+                directory.hasState
+                    ? Self.cannotBootstrap
+                    : "belongs to a different node than the one that listeners.links names; it "
+                        + "holds no data, so empty it and start again")
         }
         plan.cluster = Self.clusterID(list.nodes, votersMax: votersMax)
         while true {
@@ -235,7 +244,8 @@ extension NodeOptions {
             throw StoreError(
                 .foreign, directory.path,
                 "holds data of another cluster and cannot bootstrap this one: start with an empty "
-                    + "directory, or without cluster.nodes")
+                    + "directory, or without cluster.nodes. Empty nodes can then join this one with "
+                    + "cluster.join")
         }
         return .willing
     }
@@ -308,7 +318,7 @@ extension NodeOptions {
 
     /// Queries the seeds. Returns nil after `limit`, or, without a limit, when `clusterInit` is
     /// requested.
-    private func ask(
+    func ask(
         _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
     ) throws(StoreError) -> SeedShell.Response? {

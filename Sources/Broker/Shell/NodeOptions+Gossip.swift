@@ -62,7 +62,12 @@ extension NodeOptions {
         options.membership.cluster = cluster.cluster
         let (id, own, load) = (node, itself, load)
         let (peerDirectory, notice) = (peerDirectory, notice)
-        options.metadata = { NodeMetadataKeys.list(own, load) }
+        options.metadata = { [limits, isFront] in
+            var own = own
+            if !isFront, peerDirectory.hasFrontNodes { own.storage = load.storage(limits.current) }
+            own.isDiskFull = !isFront && (load.isOwnDiskFull || load.pressure == .over)
+            return NodeMetadataKeys.list(own, load)
+        }
         return GossipPart(options) { event in
             switch event {
             case .member(let member, _), .metadata(let member):
@@ -76,7 +81,7 @@ extension NodeOptions {
             case .warning(let warning): notice("gossip: \(warning)")
             case .joined, .hasLeft: break
             }
-            load.recordPeerDisks(areFull: peerDirectory.haveFullDisks)
+            peerDirectory.reportDisks(to: load)
         } failed: { error in
             notice("gossip failed: \(error)")
         }
@@ -91,6 +96,14 @@ enum NodeMetadataKeys {
     /// Present while the disk is full or memory is exhausted. A node that publishes to the sessions
     /// stored here may have no replica of them, and would otherwise not notice.
     private static let diskFull = "diskFull"
+    /// The two numbers of a `NodeLoad.Storage`.
+    private static let storage = "storage"
+
+    /// Keeps six significant bits, so that the entry rarely changes.
+    private static func rounded(_ bytes: Int) -> Int {
+        let shift = max(Int.bitWidth - bytes.leadingZeroBitCount - 6, 0)
+        return (bytes >> shift) << shift
+    }
 
     static func list(
         _ node: PeerDirectory.Node, _ load: NodeLoad
@@ -99,7 +112,8 @@ enum NodeMetadataKeys {
             (version, Array(node.version.utf8)),
             (clientAddress, node.clientAddress.isEmpty ? nil : Array(node.clientAddress.utf8)),
             (clients, Array("\(load.clients)".utf8)),
-            (diskFull, load.isOwnDiskFull || load.pressure == .over ? Array("yes".utf8) : nil),
+            (diskFull, node.isDiskFull ? Array("yes".utf8) : nil),
+            (storage, node.storage.map { Array("\($0.budget) \(rounded($0.free))".utf8) }),
         ]
     }
 
@@ -113,6 +127,8 @@ enum NodeMetadataKeys {
         node.clients = UInt32(text(clients)) ?? 0
         node.isAlive = member.state.isPresent
         node.isDiskFull = member.metadataEntry(diskFull) != nil
+        let numbers = text(storage).split(separator: " ").compactMap { Int($0) }
+        if numbers.count == 2 { node.storage = .init(budget: numbers[0], free: numbers[1]) }
         return node
     }
 }

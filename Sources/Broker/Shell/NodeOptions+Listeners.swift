@@ -23,6 +23,7 @@ extension NodeOptions {
         loops.pinsThreads =
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
         rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
+        role = configuration.cluster.role
         zone = configuration.cluster.zone
         verifyInterval = configuration.cluster.verifyInterval
         name = configuration.nodeName
@@ -101,6 +102,9 @@ extension NodeOptions {
             (.retain, configuration.fsync.retain), (.system, configuration.fsync.system),
         ]
         consensus.relaxedStores = Set(syncs.filter { !$0.1 }.map(\.0))
+        guard isFront else { return }
+        consensus.relaxedStores.insert(.system)
+        load.relyOnPeerStorage()
     }
 }
 

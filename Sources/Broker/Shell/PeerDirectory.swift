@@ -21,6 +21,8 @@ package final class PeerDirectory: Sendable {
         /// Whether the node's disk is full, so that it cannot store more as a replica for other
         /// nodes either.
         package var isDiskFull = false
+        /// Reported by the nodes that store data, once the cluster has had a front node.
+        package var storage: NodeLoad.Storage?
         /// The last epoch in which the node announced an orderly shutdown.
         package var announcedStop: LivenessEpoch?
 
@@ -34,8 +36,31 @@ package final class PeerDirectory: Sendable {
     private static let referencesMax = 3
 
     private let nodes = Guarded<[NodeID: Node]>([:])
+    private let nodeRegistry = Guarded(NodeRegistry())
 
     package init() {}
+
+    /// Gossip remembers a removed node as dead for a day, but it must not count as a member.
+    package func follow(_ update: NodeRegistry) { nodeRegistry.withLock { $0 = update } }
+
+    var hasFrontNodes: Bool { nodeRegistry.withLock { !$0.fronts.isEmpty } }
+
+    private func members(where isWanted: (NodeRole) -> Bool) -> [NodeID: Node] {
+        let registry = nodeRegistry.withLock { $0 }
+        return nodes.withLock { $0 }.filter { node, _ in
+            registry[node].map { $0.standing != .gone && !$0.isJoining && isWanted($0.role) } ?? true
+        }
+    }
+
+    /// Passes on the state of the other nodes' disks. As in `haveFullDisks`, the fullest one of
+    /// three or more is ignored.
+    package func reportDisks(to load: NodeLoad) {
+        load.recordPeerDisks(areFull: haveFullDisks)
+        let all = members(where: \.storesData).values.filter(\.isAlive).compactMap(\.storage)
+        guard let budget = all.map(\.budget).min() else { return }
+        let free = all.map(\.free).sorted()[all.count < 3 ? 0 : 1]
+        load.recordPeerStorage(NodeLoad.Storage(budget: budget, free: free))
+    }
 
     package subscript(_ node: NodeID) -> Node? {
         get { nodes.withLock { $0[node] } }
@@ -44,18 +69,17 @@ package final class PeerDirectory: Sendable {
 
     /// Whether a live node has reported a full disk, and a second node is also full or is down. A
     /// single full disk is ignored, because other replicas remain if that node stops. In a cluster
-    /// of two, one full disk is enough.
+    /// of two, one full disk is enough. Front nodes do not count.
     package var haveFullDisks: Bool {
-        nodes.withLock { nodes in
-            let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
-            let dead = nodes.values.count { !$0.isAlive }
-            return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
-        }
+        let nodes = members(where: \.storesData)
+        let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
+        let dead = nodes.values.count { !$0.isAlive }
+        return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
     }
 
     /// The client addresses to which a stopping node redirects its clients, least loaded first.
     package func servers(besides node: NodeID, drained: Set<NodeID> = []) -> [String] {
-        let others = nodes.withLock { $0 }.filter {
+        let others = members(where: \.servesClients).filter {
             $0.key != node && $0.value.isAlive && !$0.value.clientAddress.isEmpty
                 && !drained.contains($0.key)
         }

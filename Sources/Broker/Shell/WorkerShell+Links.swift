@@ -34,6 +34,12 @@ extension WorkerShell: LinkOwner {
         case .isHandshakeDone(let node, let address): worker.nodeAddressLearned(node, from: address)
         case .turnedAway(let hello, let verdict):
             // A joining node is always rejected at first, which is not an error.
+            // Nor is a link that was meant for the previous front node at this address.
+            if verdict == .wrongNode, let hello,
+                options.isFront || worker.host.nodeRegistry.isFront(hello.target)
+            {
+                return
+            }
             let peer = hello?.address?.description ?? "an unknown peer"
             if verdict == .version, let hello, let own = links?.versions {
                 options.notice("link from \(peer) refused: \(own.conflict(with: hello.versions))")
@@ -47,12 +53,14 @@ extension WorkerShell: LinkOwner {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
-            worker.nodeRequestedJoin(hello.identity.address.node, from: address)
-        case .refusedBy(_, let verdict, _): if verdict == .removed { options.isRemoved() }
+            worker.nodeRequestedJoin(.storing(hello.identity.address.node), from: address)
+        case .admissionRequested(let request, let address):
+            worker.nodeRequestedJoin(.front(request), from: address)
+        case .refusedBy(_, let verdict, _): if verdict == .removed { endMembership() }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
             worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
-        case .misaddressed: break
+        case .misaddressed, .admissionResponded: break
         }
     }
 
@@ -74,6 +82,9 @@ extension WorkerShell: LinkOwner {
             options.store?.raiseFormat(to: active)
         }
         guard let links else { return }
+        if loop.worker == WorkerIndex(0), let own = nodeRegistry[options.node] {
+            markDirectory(own, before: nodeRegistryLinks.nodeRegistry[options.node])
+        }
         nodeRegistryLinks.follow(nodeRegistry, links, besides: options.node)
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
@@ -83,28 +94,48 @@ extension WorkerShell: LinkOwner {
             }
         }
         remember(nodeRegistry)
-        if loop.worker == WorkerIndex(0) { forgetRemoved(nodeRegistry) }
-        switch nodeRegistry[options.node]?.standing {
+        if loop.worker == WorkerIndex(0) {
+            options.peerDirectory.follow(nodeRegistry)
+            options.peerDirectory.reportDisks(to: options.load)
+        }
+        guard let own = nodeRegistry[options.node] else { return }
+        switch own.standing {
         case .leaves: isLeaving = true
-        case .left: options.departure?.end()
-        case .gone: options.isRemoved()
-        case .stays, nil: break
+        case .left: if !own.isRejoining { options.departure?.end() }
+        case .gone: endMembership()
+        case .stays: break
         }
     }
 
-    /// Drops the metadata of removed nodes. Gossip remembers them as dead for a day, but they must
-    /// not count as members that are down.
-    private func forgetRemoved(_ nodeRegistry: NodeRegistry) {
-        for (node, entry) in nodeRegistry.nodes where entry.standing == .gone {
-            options.peerDirectory[node] = nil
+    /// A front node is removed whenever it is declared dead, and simply joins again.
+    private func endMembership() { options.isFront ? options.nodeWasFenced() : options.isRemoved() }
+
+    /// Saves what the next start needs, if that start joins under a new identity.
+    private func markDirectory(_ own: NodeRegistry.Node, before old: NodeRegistry.Node?) {
+        if own.isRejoining, own.standing == .left, old?.standing != .left {
+            options.store?.markDisposable(isDrained: own.isDrained) { [options] in
+                options.mustRejoin("other nodes have taken over this node's replicas")
+            }
+        } else if options.isFront, own.isDrained != old?.isDrained {
+            options.store?.markDisposable(isDrained: own.isDrained) {}
         }
-        options.load.recordPeerDisks(areFull: options.peerDirectory.haveFullDisks)
     }
 
-    /// Saves the nodes' addresses to disk. Runs on the first loop only.
+    /// Called about once a second on the first loop.
+    func reviewCluster() {
+        guard let links else { return }
+        worker.reviewCluster(hasLink: links.isReachable)
+        guard options.isFront else { return }
+        let (registry, view) = (worker.host.nodeRegistry, worker.host.clusterView)
+        if worker.cluster.fronts.shouldRejoin(registry, view, now: loop.now) {
+            options.mustRejoin("this front node cannot reach a serving majority")
+        }
+    }
+
+    /// Saves the addresses of the nodes that store data to disk. Runs on the first loop only.
     private func remember(_ nodeRegistry: NodeRegistry) {
-        let nodes = nodeRegistry.nodes.filter { $0.value.standing != .gone }.compactMapValues(
-            \.address)
+        let nodes = nodeRegistry.nodes.filter { $1.standing != .gone && $1.role.storesData }
+            .compactMapValues(\.address)
         guard loop.worker == WorkerIndex(0), let store = options.store, !nodes.isEmpty,
             nodes != rememberedNodes
         else { return }
@@ -128,9 +159,7 @@ extension WorkerShell: LinkOwner {
     /// If the node is leaving, notifies the cluster once none of its loops has a range that needs
     /// its vote.
     func leaveIfPossible() {
-        guard isLeaving, !hasLeft, worker.host.isReady, worker.host.isVoterInNoRange,
-            !worker.host.isMovingHome
-        else { return }
+        guard isLeaving, !hasLeft, worker.hasHandedOver else { return }
         hasLeft = true
         guard options.departure?.pass() == true else { return }
         worker.proposeNodeLeft()

@@ -39,6 +39,10 @@ package protocol RangeMachine: AnyObject {
     func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput)
 
+    /// Sets the members of the range's Raft group, at the same place in the log on every replica.
+    /// Only the machine of the `system` range uses this.
+    func membersChanged(_ members: GroupMembers)
+
     /// Sends the loops of this node what they have not been sent yet. Only the machine of the
     /// `system` range uses this.
     func notifyLoops(_ output: MachineOutput)
@@ -155,6 +159,7 @@ extension RangeMachine {
     }
 
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
+    package func membersChanged(_ members: GroupMembers) {}
     package func notifyLoops(_ output: MachineOutput) {}
     /// Does nothing by default, for machines that count no usage.
     package func releaseUsage() {}

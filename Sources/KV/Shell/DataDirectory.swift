@@ -8,6 +8,7 @@ import Base
 ///              which releases may open it
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
+///   disposable present if the cluster needs nothing in here; says whether the node is drained
 ///   log/       the entry log        state/      applied state
 /// ```
 /// This object lives as long as the node. Only the directory's owner may access it, since it holds
@@ -126,6 +127,62 @@ package final class DataDirectory: Sendable {
         identity.epoch.rawValue += 1
         try Self.write(identity, path)
         shared.withLock { $0.epoch = identity.epoch }
+    }
+
+    // MARK: Front nodes
+
+    private var disposableMarker: String { path + "/disposable" }
+    private static let drainedText = Array("drained\n".utf8)
+
+    /// Whether this is the directory of a front node, or of a node that has handed over its
+    /// replicas to become one.
+    package var isDisposable: Bool { FileBytes.exists(disposableMarker) }
+
+    /// Whether the node of a disposable directory was drained.
+    package var wasDrained: Bool {
+        (try? FileBytes.read(disposableMarker, limit: 4_096)) == Self.drainedText
+    }
+
+    package func markDisposable(isDrained: Bool) throws(StoreError) {
+        do throws(FileError) {
+            try FileBytes.replace(disposableMarker, with: isDrained ? Self.drainedText : [])
+        } catch {
+            throw StoreError(error)
+        }
+    }
+
+    /// Gives an empty or disposable directory to a new node. After a crash at any step, it is still
+    /// disposable.
+    package func startAnew(as identity: Identity, nodes: [NodeID: ListenAddress], isFront: Bool)
+        throws(StoreError)
+    {
+        invariant(isDisposable || !hasState, "the data in \(path) must not be deleted")
+        try raiseFormat(to: .isolation)
+        if !isDisposable { try markDisposable(isDrained: false) }
+        try Self.write(identity, path)
+        shared.withLock { $0 = identity }
+        try save(nodes)
+        do throws(FileError) {
+            for folder in [logPath, statePath] { try Self.removeContents(of: folder) }
+            for marker in [path + "/damaged"] + (isFront ? [] : [disposableMarker])
+            where FileBytes.exists(marker) {
+                try Directory.remove(file: marker)
+            }
+            try Directory.sync(path)
+        } catch {
+            throw StoreError(error)
+        }
+    }
+
+    /// Keeps the folder itself, which may be a mount point.
+    private static func removeContents(of folder: String) throws(FileError) {
+        for name in try Directory.names(in: folder) where name != "lost+found" {
+            let entry = folder + "/" + name
+            guard (try? Directory.remove(file: entry)) == nil else { continue }
+            try removeContents(of: entry)
+            try Directory.remove(folder: entry)
+        }
+        try Directory.sync(folder)
     }
 
     // MARK: Peer addresses

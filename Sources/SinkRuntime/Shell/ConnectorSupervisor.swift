@@ -72,7 +72,8 @@ final class ConnectorSupervisor {
 
     /// Returns the time until the next review.
     private func review(_ assignment: ConnectorAssignment) throws(SinkError) -> Duration {
-        let live = try channel.nodes().filter { $0.state != .down }
+        // Front nodes come and go, and each change of owner may repeat a batch.
+        let live = try channel.nodes().filter { $0.state != .down && $0.role.storesData }
         let serving = live.filter { $0.state == .up && !$0.isDrained }
         let candidates = (serving.isEmpty ? live : serving).map(\.node)
         let isOwned = partitions.map { $0.run != nil }

@@ -20,22 +20,27 @@ struct ClusterCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.get, "cluster/nodes")
-            let head = [
-                "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION", "NAME",
-            ]
-            let fields = [
-                "address", "clients", "rangesLed", "rangesVoted", "rangesFollowed", "version",
-                "name",
-            ]
-            let rows: [[String]] = try response.items("nodes").map { node in
-                [node.cell("id"), Self.state(of: node)] + fields.map(node.cell)
+            let nodes = try response.items("nodes")
+            let hasRoles = nodes.contains { $0["role"] == "front" || $0["role"] == "store" }
+            var head = ["ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION"]
+            head += hasRoles ? ["ROLE", "NAME"] : ["NAME"]
+            var fields = ["rangesLed", "rangesVoted", "rangesFollowed", "version"]
+            fields += hasRoles ? ["role", "name"] : ["name"]
+            let rows: [[String]] = nodes.map { node in
+                let isSilent = node["state"] == "down" || node["isReachable"]?.flag == false
+                let clients = isSilent ? "-" : node.cell("clients")
+                return [node.cell("id"), Self.state(of: node), node.cell("address"), clients]
+                    + fields.map(node.cell)
             }
             let ranges = try client.send(.get, "cluster/ranges").items("ranges")
             let lost = ranges.count { $0["hasMajority"]?.flag == false }
             let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
-            let running = try response.items("nodes").filter { $0["isReachable"]?.flag != false }
+            let running = nodes.filter { $0["isReachable"]?.flag != false }
+            if running.allSatisfy({ $0["role"] == "store" }) {
+                summary += "\nNo node accepts clients: start one with cluster.role front or full."
+            }
             if running.count > 1, running.allSatisfy({ $0["isExcluded"]?.flag == true }) {
                 summary += "\nNo node serves clients: no majority of the nodes is fully connected."
             }
@@ -53,6 +58,7 @@ struct ClusterCommand: ParsableCommand {
         private static func state(of node: JSONValue) -> String {
             let isSilent = node["isReachable"]?.flag == false && node["state"] != "down"
             var words = [isSilent ? "unreachable" : node.cell("state")]
+            if node["isJoining"]?.flag == true { words = ["joining"] }
             if node["isExcluded"]?.flag == true { words = ["excluded"] }
             if node["isCatchingUp"]?.flag == true { words.append("catching-up") }
             if node["isDiskFull"]?.flag == true { words.append("disk-full") }

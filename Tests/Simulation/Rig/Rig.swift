@@ -265,7 +265,7 @@ package final class Rig {
         }
         if let asked = unaware.randomElement(using: &random) {
             beginTurn(asked)
-            rigWorkers[asked].worker.nodeRequestedJoin(id, from: Self.address(of: id))
+            rigWorkers[asked].worker.nodeRequestedJoin(.storing(id), from: Self.address(of: id))
             return false
         }
         settings.initialMembers[id] = Self.address(of: id)

@@ -20,6 +20,7 @@ struct ClusterCoordinator {
     /// A proposal to register this node's cluster versions is in flight.
     var isRegisteringVersions = false
     var membership = MembershipWatch()
+    var fronts = FrontMembership()
     var brokenLinks = BrokenLinkWatch()
     var quorum = QuorumWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.

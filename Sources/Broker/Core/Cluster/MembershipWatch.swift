@@ -34,7 +34,13 @@ package struct MembershipWatch {
         }
         var events: [ClusterEvent] = []
         for (node, new) in nodes.sorted(by: { $0.key < $1.key }) {
-            let old = known[node] ?? NodeRegistry.Node()
+            var old = known[node] ?? NodeRegistry.Node()
+            if old.role == .front, new.standing == .gone || new.ticket != old.ticket {
+                events += reviewEnd(ofFront: node, old, announcedStop(node))
+                old = NodeRegistry.Node()
+                if new.standing == .gone { continue }
+            }
+            if new.role == .front, new.isOver { continue }
             guard old.standing != .gone else { continue }
             let member = ClusterEvent.Member(node, new)
             // A node registers its name as soon as it takes part.
@@ -51,6 +57,16 @@ package struct MembershipWatch {
             if new.isLeaving, !old.isLeaving { events.append(.leaving(member)) }
         }
         return events
+    }
+
+    /// A front node leaves with the end of its epoch. Its ID may already belong to the next one.
+    private mutating func reviewEnd(
+        ofFront node: NodeID, _ old: NodeRegistry.Node, _ announcedStop: LivenessEpoch?
+    ) -> [ClusterEvent] {
+        guard !old.isOver else { return [] }
+        var ended = old
+        ended.isOver = true
+        return reviewEpochs(of: node, old, ended, announcedStop) + [.left(.init(node, old))]
     }
 
     private mutating func reviewEpochs(
@@ -73,7 +89,7 @@ package struct MembershipWatch {
                 events.append(.down(previous, .restarted))
             }
         }
-        if !new.isOver, new.epoch > old.epoch, old.epoch.rawValue > 0 {
+        if !new.isOver, new.epoch > old.epoch, old.epoch.rawValue > 0, new.role != .front {
             events.append(.back(member))
         }
         return events

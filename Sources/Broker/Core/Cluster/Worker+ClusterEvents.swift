@@ -36,6 +36,7 @@ extension Worker {
         let voting = Set(view.excluded + view.detoured).subtracting(view.unreachable)
         let unreachable = registry.nodes.filter { node, entry in
             node != address.node && entry.standing != .gone && !voting.contains(node)
+                && entry.role.storesData
                 && (entry.isOver || !hasLink(node) || options.peerDirectory[node]?.isAlive == false)
         }
         func isPresent(_ node: NodeID) -> Bool {
@@ -74,6 +75,8 @@ extension Worker {
 
     /// Explains a broken link, or returns nil if the node's shutdown explains it.
     func describeLinkFailure(to node: NodeID, _ reason: String) -> String? {
+        // A front node is admitted before it listens.
+        if host.nodeRegistry[node]?.isJoining == true { return nil }
         guard let entry = host.nodeRegistry[node], !entry.name.isEmpty else {
             return "no link to node \(node.rawValue): \(reason)"
         }

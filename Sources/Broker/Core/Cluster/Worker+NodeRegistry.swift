@@ -7,18 +7,26 @@ import Policy
 enum NodeRegistryTask {
     /// This node is registering its own address.
     case own
-    /// This node is registering its zone.
-    case zone
+    /// This node is registering its zone or its role.
+    case zoneOrRole
     /// This node is registering its name.
     case name
     /// This node is registering its cluster versions.
     case versions
     /// A node is asking to join. It retries by itself if necessary.
     case guest
+    /// The same for a front node.
+    case front(FrontRequest)
     /// An admin request, identified by its ticket.
     case admin(UInt64)
     /// This node is leaving and has handed its votes over to other nodes.
     case left
+}
+
+/// A node that asks to join. A front node has no ID yet.
+package enum Joiner {
+    case storing(NodeID)
+    case front(FrontRequest)
 }
 
 /// Cluster membership: receives the node registry from the `system` range, proposes this node's
@@ -50,7 +58,7 @@ extension Worker {
         applyNodeEpochs()
         updateDrainState()
         registerOwnAddress()
-        registerOwnZone()
+        registerOwnZoneAndRole()
         registerOwnVersions()
         reviewMembership()
     }
@@ -58,16 +66,28 @@ extension Worker {
     /// The options of this node that the cluster overrides. Only the first worker reports them.
     private var configurationDifferences: [String] {
         guard address.worker == WorkerIndex(0), options.isClustered else { return [] }
-        return host.nodeRegistry.differences(voters: options.votersMax, copies: options.copiesMax)
+        let registry = host.nodeRegistry
+        let numbers = registry.differences(voters: options.votersMax, copies: options.copiesMax)
+        guard options.role != .full, host.isKnown, registry.activeVersion != nil,
+            !registry.supportsRoles
+        else { return numbers }
+        return numbers + [
+            "cluster.role is \(options.role), but the cluster lists this node as full until the "
+                + "upgrade is finalized"
+        ]
     }
 
-    /// Ensures that the node registry holds this node's zone. Runs on the first worker only. A
-    /// duplicate changes nothing, and so causes no further registry update.
-    private func registerOwnZone() {
+    /// Ensures that the node registry holds this node's zone and role. Runs on the first worker
+    /// only. A duplicate changes nothing, and so causes no further registry update.
+    private func registerOwnZoneAndRole() {
         guard address.worker == WorkerIndex(0), options.isClustered,
-            let known = host.nodeRegistry[address.node], known.zone != options.zone
+            let known = host.nodeRegistry[address.node]
         else { return }
-        _ = change(.setZone(address.node, options.zone), .zone)
+        if known.zone != options.zone {
+            _ = change(.setZone(address.node, options.zone), .zoneOrRole)
+        } else if host.isKnown, host.nodeRegistry.lacksRole(options.role, of: address.node) {
+            _ = change(.setRole(address.node, epoch, options.role), .zoneOrRole)
+        }
     }
 
     /// Sends a message to every other loop of this node.
@@ -84,6 +104,7 @@ extension Worker {
     /// Ensures that the node registry holds this node's address. Runs on the first worker only.
     func registerOwnAddress() {
         guard address.worker == WorkerIndex(0), !cluster.isRegistering,
+            options.role != .front || host.isKnown,
             let advertised = options.initialMembers[address.node],
             host.nodeRegistry[address.node]?.address != advertised
         else { return }
@@ -125,15 +146,32 @@ extension Worker {
 
     /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
     /// node retries until it is admitted.
-    package func nodeRequestedJoin(_ node: NodeID, from address: ListenAddress) {
-        guard host.nodeRegistry.votersMax > 0, host.nodeRegistry[node] == nil else { return }
-        _ = change(.admit(node, address), .guest)
+    package func nodeRequestedJoin(_ joiner: Joiner, from address: ListenAddress) {
+        guard host.nodeRegistry.votersMax > 0 else { return }
+        switch joiner {
+        case .storing(let node):
+            if host.nodeRegistry[node] == nil { _ = change(.admit(node, address), .guest) }
+        case .front(let request):
+            guard host.isKnown, cluster.fronts.beginAdmission(request, host.nodeRegistry),
+                !change(.admitFront(request, address), .front(request))
+            else { return }
+            cluster.fronts.endAdmission(request)
+        }
+    }
+
+    /// Whether this node may leave, as far as this worker's ranges are concerned. A node that
+    /// changes its role has just started, and may be a voter of ranges that it has not received.
+    package var hasHandedOver: Bool {
+        guard host.isReady, host.isVoterInNoRange else { return false }
+        guard host.nodeRegistry[address.node]?.isRejoining == true else { return true }
+        return !host.isCatchingUp && !client.map.all.contains { $0.voters.contains(address.node) }
+            && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
     }
 
     /// Tells the `system` range that this node has left, and retries until the node registry shows
     /// it. Called when no range on any worker of this node needs the node's vote. Only after that
     /// does the end of this node epoch also end the node's membership.
-    func proposeNodeLeft() {
+    package func proposeNodeLeft() {
         guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
         if !change(.left(address.node), .left) { retryLater(.nodeLeft) }
     }
@@ -156,10 +194,11 @@ extension Worker {
             cluster.endRegistering()
             // A successful change comes back as a registry update. If there was no response, retry.
             if response == nil { registerOwnAddress() }
-        case .zone: if response == nil { registerOwnZone() }
+        case .zoneOrRole: if response == nil { registerOwnZoneAndRole() }
         case .name: cluster.isRegisteringName = false
         case .versions: cluster.isRegisteringVersions = false
         case .guest: break
+        case .front(let request): cluster.fronts.endAdmission(request)
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))
         case .left: if response != .done { retryLater(.nodeLeft) }

@@ -45,7 +45,7 @@ package struct NodeLimits: Equatable, Sendable {
         memoryHighPercent = limits.memoryHighPercent
         loopLag = limits.loopLag
         bytesBeforeConnect = limits.bytesBeforeConnect
-        diskReserve = limits.diskReserve
+        diskReserve = configuration.cluster.role.storesData ? limits.diskReserve : 0
         queuedBytesMax = limits.queuedBytes
         disconnectRate = configuration.shutdown.disconnectRate
     }

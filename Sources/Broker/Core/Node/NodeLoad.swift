@@ -38,6 +38,10 @@ package final class NodeLoad: Sendable {
         case othersFull
         case diskFree
         case diskTotal
+        /// The disk that limits the queues: this node's, unless `reliesOnPeers` is set.
+        case storageFree
+        case storageTotal
+        case reliesOnPeers
         case queuedBytes
     }
 
@@ -126,6 +130,42 @@ package final class NodeLoad: Sendable {
     package func recordDiskSpace(_ space: Directory.Space) {
         cells.publish(Cell.diskFree.rawValue, space.available)
         cells.publish(Cell.diskTotal.rawValue, space.total)
+        guard cells.load(Cell.reliesOnPeers.rawValue) == 0 else { return }
+        cells.publish(Cell.storageFree.rawValue, space.available)
+        cells.publish(Cell.storageTotal.rawValue, space.total)
+    }
+
+    /// What a node that stores data tells the front nodes, whose own disks hold no queues.
+    package struct Storage: Equatable, Sendable {
+        /// The budget for queued messages, and the free disk space above the reserve, in bytes.
+        package let budget: Int
+        package let free: Int
+
+        package init(budget: Int, free: Int) {
+            self.budget = max(budget, 1)
+            self.free = max(free, 0)
+        }
+    }
+
+    /// Nil until the disk has been measured.
+    func storage(_ limits: NodeLimits) -> Storage? {
+        guard cells.acquire(Cell.storageTotal.rawValue) > 0 else { return nil }
+        let free = Int(clamping: diskFree) - limits.diskReserve
+        return Storage(budget: queueSpace(limits).budget, free: free)
+    }
+
+    /// Makes `recordPeerStorage` limit the queues. Call it before the loops start.
+    package func relyOnPeerStorage() { cells.publish(Cell.reliesOnPeers.rawValue, 1) }
+
+    package var awaitsPeerStorage: Bool {
+        cells.load(Cell.reliesOnPeers.rawValue) != 0 && cells.load(Cell.storageTotal.rawValue) == 0
+    }
+
+    func recordPeerStorage(_ storage: Storage) {
+        guard cells.load(Cell.reliesOnPeers.rawValue) != 0 else { return }
+        cells.publish(Cell.storageFree.rawValue, UInt64(storage.free))
+        // The automatic budget is half of the disk.
+        cells.publish(Cell.storageTotal.rawValue, 2 * UInt64(storage.budget))
     }
 
     /// The data disk at the last measurement, in bytes; 0 without one.
@@ -141,13 +181,13 @@ package final class NodeLoad: Sendable {
     }
 
     package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
-        let disk = Int(clamping: cells.load(Cell.diskTotal.rawValue))
+        let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
         let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
         let queued = max(Int(truncatingIfNeeded: cells.load(Cell.queuedBytes.rawValue)), 0)
         let budget = limits.queuedBytesMax ?? automatic
         var room = budget - queued
         if disk > 0 {
-            room = min(room, Int(clamping: cells.load(Cell.diskFree.rawValue)) - limits.diskReserve)
+            room = min(room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
         }
         return QueueSpace(budget: budget, left: room)
     }

@@ -69,6 +69,7 @@ package enum Preflight {
 
     private static func disk(_ resources: HostResources, _ configuration: Configuration) -> [String]
     {
+        guard configuration.cluster.role.storesData else { return [] }
         guard let free = resources.diskFree, free < diskFreeMin else { return [] }
         return [
             "\(free >> 20) MiB are free at \(configuration.dataDirectory): free some, or choose "

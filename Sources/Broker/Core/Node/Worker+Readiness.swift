@@ -7,7 +7,7 @@ extension Worker {
     /// caught up and is in the serving majority.
     package var isReady: Bool {
         host.isReady && now < routeLease.expiresAt && draining.service == .serving
-            && !host.isCatchingUp
+            && !host.isCatchingUp && roleObstacle == nil
             && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
     }
 
@@ -25,7 +25,15 @@ extension Worker {
         if !host.isKnown { obstacles.append("the cluster to register this node") }
         if now >= routeLease.expiresAt { obstacles.append("a lease on the routes") }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
+        if let roleObstacle { obstacles.append(roleObstacle) }
         return obstacles
+    }
+
+    private var roleObstacle: String? {
+        guard !nodeLoad.awaitsPeerStorage else {
+            return "gossip from a node that stores data (is the gossip port open for TCP and UDP?)"
+        }
+        return host.nodeRegistry.obstacle(to: options.role, of: address.node)
     }
 
     /// Whether a range still counts on the dead node whose place this node has taken.

@@ -26,6 +26,8 @@ package struct WorkerOptions: Sendable {
     package var votersMax = 3
     /// The number of nodes that hold a new cluster's routes and retained messages.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// The configured role.
+    package var role = NodeRole.full
     /// This node's failure domain, or empty.
     package var zone = ""
     /// This node's name. A node without one reports no cluster events.

@@ -19,6 +19,10 @@ package enum LinkEvent: Equatable, Sendable {
     /// This node rejected an incoming connection. Reported at most once per second; `LinkCounters`
     /// counts every rejection.
     case turnedAway(LinkHello?, LinkVerdict)
+    /// A front node at this address has asked for an identity, and there was none for it yet.
+    case admissionRequested(FrontRequest, ListenAddress)
+    /// A seed has responded to this front node's request. Reported instead of `refusedBy`.
+    case admissionResponded(NodeID, LinkWelcome)
     /// A peer sent blocks to a loop that this node does not have, and they were discarded. Reported
     /// once per connection.
     case misaddressed(from: WorkerAddress, to: WorkerIndex)

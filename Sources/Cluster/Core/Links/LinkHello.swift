@@ -29,15 +29,17 @@ package enum LinkVerdict: UInt8, Sendable, CaseIterable {
 /// ```
 ///   magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
 ///           | cluster 16 | node u64 | incarnation u64 | worker u16 | target node u64
-///           | the initiator's listen address: length u16, text
+///           | the initiator's listen address: length u16, text | of a front node: `FrontRequest`
 /// ```
 /// Later versions may append fields. To discover which cluster is at an address, send a hello
-/// without a cluster ID. The rejecting `LinkWelcome` contains the cluster's ID.
+/// without a cluster ID. The rejecting `LinkWelcome` contains the cluster's ID. A front node
+/// repeats that hello until the response also contains its identity.
 package struct LinkHello: Equatable, Sendable {
     package var identity: LinkIdentity
     package var target: NodeID
     /// The initiator's listen address, or nil if it accepts no links.
     package var address: ListenAddress?
+    package var front: FrontRequest?
     package var version = LinkFormat.version
     package var compatibleFrom = LinkFormat.compatibleFrom
 
@@ -59,11 +61,13 @@ package struct LinkHello: Equatable, Sendable {
 ///   magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
 ///           | cluster 16 | node u64 | incarnation u64 | worker u16 | verdict u8
 ///           | optionally, the acceptor's listen address: length u16, text
+///           | after an address, optionally: `FrontAdmission`
 /// ```
 package struct LinkWelcome: Equatable, Sendable {
     package var identity: LinkIdentity
     package var verdict: LinkVerdict
     package var address: ListenAddress?
+    package var admission: FrontAdmission?
     package var version = LinkFormat.version
     package var compatibleFrom = LinkFormat.compatibleFrom
 
@@ -108,20 +112,24 @@ package enum LinkFormat {
 
     package static func encode(_ hello: LinkHello, into bytes: inout ByteWriter) {
         let address = Array((hello.address?.description ?? "").utf8)
-        open(
-            hello.version, hello.compatibleFrom, count: identitySize + 10 + address.count, &bytes)
+        let tail = address.count + (hello.front == nil ? 0 : FrontRequest.byteCount)
+        open(hello.version, hello.compatibleFrom, count: identitySize + 10 + tail, &bytes)
         append(hello.identity, &bytes)
         bytes.append(bigEndian: hello.target.rawValue)
         bytes.append(lengthPrefixed16: address)
+        hello.front?.encode(into: &bytes)
     }
 
     package static func encode(_ welcome: LinkWelcome, into bytes: inout ByteWriter) {
         let address = welcome.address.map { Array($0.description.utf8) }
-        let count = identitySize + 1 + (address.map { 2 + $0.count } ?? 0)
+        let tail = welcome.admission == nil ? 0 : FrontAdmission.byteCount
+        let count = identitySize + 1 + (address.map { 2 + $0.count + tail } ?? 0)
         open(welcome.version, welcome.compatibleFrom, count: count, &bytes)
         append(welcome.identity, &bytes)
         bytes.append(welcome.verdict.rawValue)
-        if let address { bytes.append(lengthPrefixed16: address) }
+        guard let address else { return }
+        bytes.append(lengthPrefixed16: address)
+        welcome.admission?.encode(into: &bytes)
     }
 
     private static func open(
@@ -147,6 +155,7 @@ package enum LinkFormat {
             var hello = LinkHello(identity, to: NodeID(try reader.readUInt64(span)))
             let address = span.array(try reader.takeLengthPrefixed16(span))
             hello.address = ListenAddress(String(decoding: address, as: UTF8.self))
+            hello.front = try? FrontRequest(span, reader: &reader)
             (hello.version, hello.compatibleFrom) = versions
             return hello
         }
@@ -161,6 +170,7 @@ package enum LinkFormat {
             var welcome = LinkWelcome(identity, verdict)
             if let text = try? reader.takeLengthPrefixed16(span) {
                 welcome.address = ListenAddress(String(decoding: span.array(text), as: UTF8.self))
+                welcome.admission = try? FrontAdmission(span, reader: &reader)
             }
             (welcome.version, welcome.compatibleFrom) = versions
             return welcome

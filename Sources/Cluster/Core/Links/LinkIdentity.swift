@@ -21,6 +21,8 @@ package struct LinkOptions: Sendable {
     package var address: ListenAddress?
     /// A peer is refused unless it works with one of these versions.
     package var versions = VersionRange.supported
+    /// Set on a front node.
+    package var front: FrontRequest?
     /// True while the nodes are still bootstrapping their cluster.
     package var isBootstrapping = false
     /// The maximum size of one mail frame including its header. A peer can make this node buffer

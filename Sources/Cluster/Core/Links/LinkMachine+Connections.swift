@@ -119,6 +119,7 @@ extension LinkMachine {
         let node = peers[pointer: connection.pointee.peer].pointee.node
         var hello = LinkHello(identity, to: node, from: options.address)
         hello.versions = options.versions
+        hello.front = options.front
         LinkFormat.encode(hello, into: &control)
         say(slot)
     }
@@ -195,7 +196,7 @@ extension LinkMachine {
                 connections[pointer: slot].pointee.isMoving = true
                 return 0
             }
-            respond(slot, verdict)
+            respond(slot, verdict, admission: admit(hello, verdict))
             guard verdict == .welcome else {
                 turnAway(slot, hello, verdict)
                 return bytes.count
@@ -214,7 +215,7 @@ extension LinkMachine {
         guard hello.identity.cluster == identity.cluster else { return .foreignCluster }
         guard hello.target == identity.address.node else { return .wrongNode }
         guard sender.node != identity.address.node else { return .duplicateID }
-        guard !removed.contains(sender.node) else { return .removed }
+        guard !access.isBanned(sender.node, hello.identity.incarnation) else { return .removed }
         guard sender.worker == .consensus || Int(sender.worker.rawValue) < options.loopsMax
         else { return .limit }
         guard let index = find(sender.node), peers[pointer: index].pointee.isSet else {
@@ -233,10 +234,21 @@ extension LinkMachine {
             && peer.pointee.address != hello.address
     }
 
-    private func respond(_ slot: Int32, _ verdict: LinkVerdict) {
+    /// Returns the identity that a front node asks for, or else passes its request on.
+    private func admit(_ hello: LinkHello, _ verdict: LinkVerdict) -> FrontAdmission? {
+        guard verdict == .foreignCluster, hello.identity.cluster == .none,
+            let request = hello.front, let address = hello.address
+        else { return nil }
+        if let admission = access.admissions[request.ticket] { return admission }
+        events.append(.admissionRequested(request, address))
+        return nil
+    }
+
+    private func respond(_ slot: Int32, _ verdict: LinkVerdict, admission: FrontAdmission?) {
         control.removeAll()
         var welcome = LinkWelcome(identity, verdict, at: options.address)
         welcome.versions = options.versions
+        welcome.admission = admission
         LinkFormat.encode(welcome, into: &control)
         say(slot)
     }
@@ -244,6 +256,10 @@ extension LinkMachine {
     private func turnAway(_ slot: Int32, _ hello: LinkHello?, _ verdict: LinkVerdict) {
         hangUp(slot, .refused(verdict), afterFlush: hello != nil)
         counters.turnedAway += 1
+        // The owner would admit an unknown node as one that stores data.
+        if let hello, hello.front != nil, verdict == .unknownNode || hello.identity.cluster == .none {
+            return
+        }
         if let told = lastRejectionReportedAt, now - told < .seconds(1) { return }
         lastRejectionReportedAt = now
         events.append(.turnedAway(hello, verdict))
@@ -308,7 +324,11 @@ extension LinkMachine {
                 verdict == welcome.verdict && peers[pointer: index].pointee.refusal != verdict
             if isNew { peers[pointer: index].pointee.refusal = verdict }
             hangUp(slot, .refused(verdict))
-            if isNew { events.append(.refusedBy(node, verdict, welcome.identity)) }
+            if options.front != nil, identity.cluster == .none {
+                events.append(.admissionResponded(node, welcome))
+            } else if isNew {
+                events.append(.refusedBy(node, verdict, welcome.identity))
+            }
         }
         return bytes.count
     }

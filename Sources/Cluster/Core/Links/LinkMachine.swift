@@ -48,9 +48,7 @@ package final class LinkMachine<Port: LinkPort> {
     /// True if there may be a provisional peer, one for which the owner has not called `setPeer`.
     var hasProvisionalPeers = false
     var lastRejectionReportedAt: Instant?
-    /// Nodes that are permanently rejected. Bounded by the number of removed nodes that the owner
-    /// knows.
-    var removed: Set<NodeID> = []
+    var access = LinkAccess()
 
     /// Events that are reported to the owner once the machine's state is consistent.
     var events: [LinkEvent] = []
@@ -159,11 +157,18 @@ package final class LinkMachine<Port: LinkPort> {
         reportEvents()
     }
 
-    /// Removes a peer permanently. Later handshakes with its ID are rejected as `removed`.
-    package func ban(_ node: NodeID) {
-        guard removed.insert(node).inserted else { return }
+    /// Rejects a node's epochs up to `epoch` as `removed` from now on. Returns true if that has
+    /// removed the peer, which it does unless a later epoch has been met.
+    package func ban(_ node: NodeID, through epoch: LivenessEpoch) -> Bool {
+        guard access.ban(node, through: epoch), incarnation(of: node) ?? epoch <= epoch else {
+            return false
+        }
         removePeer(node)
+        return true
     }
+
+    /// Sets the identities for the front nodes that ask with these tickets.
+    package func offer(_ admissions: [UInt64: FrontAdmission]) { access.admissions = admissions }
 
     func find(_ node: NodeID) -> Int32? {
         if lastPeer >= 0, peers[pointer: lastPeer].pointee.node == node { return lastPeer }

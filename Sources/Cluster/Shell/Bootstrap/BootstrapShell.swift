@@ -162,7 +162,9 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
             problems[node] = LinkFailure.refused(verdict).description
         case .unreachable(let node, let failure): problems[node] = failure.description
         case .reachable(let node, _): problems[node] = nil
-        case .ended, .isHandshakeDone, .turnedAway, .misaddressed: break
+        case .ended, .isHandshakeDone, .turnedAway, .misaddressed, .admissionRequested,
+            .admissionResponded:
+            break
         }
     }
 

@@ -14,10 +14,13 @@ package final class SeedShell: LoopHandler, LinkOwner {
         package let cluster: ClusterID
         package let node: NodeID
         package let address: ListenAddress
+        /// Set if a front node has asked.
+        package var admission: FrontAdmission?
     }
 
     /// Which responses to wait for.
     package enum Wanted: Sendable {
+        /// For a front node, the first that admits it.
         case first
         /// All responses that arrive before the timeout.
         case all
@@ -78,6 +81,7 @@ package final class SeedShell: LoopHandler, LinkOwner {
     ) throws(LoopError) -> [Response] {
         var plan = plan
         plan.cluster = .none
+        if wanted == .all { plan.options.front = nil }
         plan.peers = [:]
         for (position, seed) in seeds.enumerated() {
             plan.peers[NodeID(UInt64(position) + 1)] = ListenerAddress(seed)
@@ -114,8 +118,11 @@ package final class SeedShell: LoopHandler, LinkOwner {
             let silent = seeds.enumerated().map { position, seed in
                 "\(seed) (\(problems[NodeID(UInt64(position) + 1)] ?? "no answer"))"
             }
-            notice(
-                "waiting for a node of the cluster to respond: " + silent.joined(separator: ", "))
+            let awaited =
+                plan.options.front == nil
+                ? "a node of the cluster to respond"
+                : "nodes with cluster.role full or store to admit this front node"
+            notice("waiting for \(awaited): " + silent.joined(separator: ", "))
             _ = loop.schedule(at: loop.now + Self.noticeTime, token: Self.noticeToken)
         } else {
             links?.fired()
@@ -139,8 +146,27 @@ package final class SeedShell: LoopHandler, LinkOwner {
                 Response(cluster: identity.cluster, node: identity.address.node, address: address))
             if wanted == .first { finish() }
         case .unreachable(let node, let failure): problems[node] = failure.description
-        case .reachable, .ended, .isHandshakeDone, .turnedAway, .misaddressed: break
+        case .admissionResponded(let node, let welcome): receive(welcome, from: node)
+        case .reachable, .ended, .isHandshakeDone, .turnedAway, .misaddressed, .admissionRequested:
+            break
         }
+    }
+
+    private func receive(_ welcome: LinkWelcome, from seed: NodeID) {
+        guard let admission = welcome.admission, !isOver else {
+            problems[seed] =
+                welcome.versions.oldest < .isolation
+                ? "front nodes need cluster version \(ClusterVersion.isolation); start and upgrade "
+                    + "every other node, then run 'apus ctl cluster finalize'"
+                : "its cluster has no majority, or no room for another node"
+            return
+        }
+        result.responses = [
+            Response(
+                cluster: welcome.identity.cluster, node: welcome.identity.address.node,
+                address: seeds[Int(seed.rawValue) - 1], admission: admission)
+        ]
+        finish()
     }
 
     package func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {}

@@ -113,13 +113,15 @@ package final class LinkEndpoint {
         machine.removePeer(node)
     }
 
-    /// Like `removePeer`, but permanent: every later handshake from the node is rejected as
-    /// `removed`.
-    package func ban(_ node: NodeID) {
-        shell.addresses[node] = nil
+    /// Like `removePeer`, but permanent: every later handshake of the node's epochs up to `epoch`
+    /// is rejected as `removed`. The links to a later epoch stay open.
+    package func ban(_ node: NodeID, through epoch: LivenessEpoch) {
         beginCall()
-        machine.ban(node)
+        if machine.ban(node, through: epoch) { shell.addresses[node] = nil }
     }
+
+    /// Sets the identities for the front nodes that ask with these tickets.
+    package func offer(_ admissions: [UInt64: FrontAdmission]) { machine.offer(admissions) }
 
     /// Sends a block of frames (`LinkMailFraming`) to a loop of another node. The bytes are copied,
     /// and are flushed with one write per link at the end of the turn. A long block may be split at

@@ -1,6 +1,7 @@
 import Base
 
-/// The input of one round of decisions: the reports of all loops on nodes that are in service.
+/// The input of one round of decisions: the reports of all loops on nodes that store data and are
+/// in service.
 package struct BalancerView {
     /// A move that the loop `source` should make.
     package struct Proposal: Equatable {
@@ -16,6 +17,7 @@ package struct BalancerView {
     /// A standalone node may be missing from the registry, so an unknown node is in service.
     package init(_ cluster: ClusterLoad, nodeRegistry: NodeRegistry, busyLoad: Int) {
         loops = cluster.loops.filter { nodeRegistry[$0.loop.node]?.isInService ?? true }
+            .filter { !nodeRegistry.isFront($0.loop.node) }
         ranges = cluster.ranges
         self.busyLoad = busyLoad
     }

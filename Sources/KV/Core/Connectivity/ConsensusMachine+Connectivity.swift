@@ -30,7 +30,8 @@ extension ConsensusMachine {
     func followMembers(of nodeRegistry: NodeRegistry) {
         connectivity.links.record(nodeRegistry)
         guard connectivity.links.isEnabled else { return }
-        for node in connectivity.links.nodeRegistry.all(.stays) where node != address.node {
+        let fronts = nodeRegistry.fronts.filter { nodeRegistry[$0]?.standing != .gone }
+        for node in nodeRegistry.storing(.stays) + fronts where node != address.node {
             peers.add(node)
         }
     }
@@ -88,7 +89,7 @@ extension ConsensusMachine {
         let isWhole =
             links.running.count > links.peers.count && links.lagging.isEmpty
             && links.stopping.isEmpty
-        guard links.isEnabled, links.running.count > 1, !isWhole || links.peers.count == 1 else {
+        guard links.isEnabled, links.running.count > 1, !isWhole || links.storingCount <= 2 else {
             return .nothing
         }
         let staying = links.running.subtracting(links.stopping + [address.node])

@@ -13,9 +13,10 @@ package struct ExclusionTable {
     package init() {}
 
     /// `running` are the nodes that are known to run. `serving` is empty if there is no majority.
-    /// `isBack` tells whether a readmitted node has restarted and caught up.
+    /// `isBack` tells whether a readmitted node has restarted and caught up. `fronts` have no
+    /// votes, and so need not take turns.
     package mutating func review(
-        running: Set<NodeID>, serving: Set<NodeID>, at time: Duration,
+        running: Set<NodeID>, serving: Set<NodeID>, at time: Duration, fronts: [NodeID] = [],
         isBack: (NodeID) -> Bool = { _ in true }
     ) {
         if excluded.isEmpty, changedAt.isEmpty, running.count == serving.count { return }
@@ -28,6 +29,8 @@ package struct ExclusionTable {
             let since = earlier[node] ?? time
             if !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter {
                 excluded.insert(node)
+            } else if serving.contains(node), fronts.contains(node) {
+                excluded.remove(node)
             } else if serving.contains(node),
                 time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission(isBack))
             {

@@ -21,6 +21,8 @@ struct LinkTable {
     private(set) var graph = LinkGraph()
     /// The nodes that are reachable, or at least heard.
     private(set) var running: Set<NodeID> = []
+    /// The number of members that store data.
+    private(set) var storingCount = 1
     /// See `ServingMajority`.
     private(set) var majority: Set<NodeID> = []
     /// Among the running nodes, and sorted.
@@ -29,11 +31,13 @@ struct LinkTable {
     private(set) var stopping: [NodeID] = []
     /// The dead nodes that have a successor: see `NodeRegistry.successors`.
     private(set) var replaced: Set<NodeID> = []
+    private(set) var fronts: [NodeID] = []
 
     mutating func record(_ update: NodeRegistry) {
         guard update.version >= nodeRegistry.version else { return }
         nodeRegistry = update
         replaced = Set(update.successors.keys)
+        fronts = update.fronts
         if let active = update.activeVersion, active >= .isolation { isEnabled = true }
         isStale = true
     }
@@ -69,6 +73,9 @@ struct LinkTable {
     private mutating func derive() {
         let all = Array(reports.values) + [own]
         graph = LinkGraph(of: own.node, peers: peers, reports: all)
+        storingCount = (peers + [own.node]).count {
+            nodeRegistry[$0]?.standing != .gone && !nodeRegistry.isFront($0)
+        }
         running = graph.reachable.union(own.heard)
         majority = ServingMajority.choose(
             among: graph.reachable, without: graph.brokenLinks(among: graph.reachable),
@@ -87,9 +94,9 @@ struct LinkTable {
         }
     }
 
-    /// Whether most members of the cluster are reachable.
+    /// Whether most of the members that store data are reachable.
     var reachesMostMembers: Bool {
-        2 * graph.reachable.count > 1 + peers.count { nodeRegistry[$0]?.standing != .gone }
+        2 * graph.reachable.count { !nodeRegistry.isFront($0) } > storingCount
     }
 
     /// Appends the reports for a peer to its heartbeat. `turn` rises with each heartbeat.

@@ -4,6 +4,9 @@ import Base
 /// nodes. A node that is out of reach counts towards the total only if it is a voter of `system`,
 /// because the cluster can run without the others for any length of time.
 ///
+/// Front nodes never count towards the majority. At a broken link, they give way to a node that
+/// stores data, unless that would take away most of the nodes that serve clients.
+///
 /// Every node runs the same search on the same reports and registry, and so gets the same result.
 /// A majority with more live nodes is preferred. The nodes outside the choice are then fenced,
 /// which only confirms it, so it stays the same while the links do.
@@ -16,6 +19,9 @@ package struct ServingMajority {
     private let links: [BrokenLink]
     private let alive: Set<NodeID>
     private let inService: Set<NodeID>
+    private let storing: Set<NodeID>
+    /// The live nodes whose role is to serve clients.
+    private let withClients: Set<NodeID>
     private var best: (nodes: Set<NodeID>, rank: [Int])?
     private var stepsLeft = ConnectivityLimits.searchStepsMax
 
@@ -25,13 +31,13 @@ package struct ServingMajority {
         among nodes: Set<NodeID>, without links: [BrokenLink], in nodeRegistry: NodeRegistry,
         systemVoters: [NodeID] = []
     ) -> Set<NodeID> {
-        let total = nodes.union(systemVoters).count
+        let total = nodes.union(systemVoters).count { !nodeRegistry.isFront($0) }
         var search = ServingMajority(nodes, of: total, links, nodeRegistry)
         search.visit(nodes, links)
         guard let best = search.best?.nodes else { return [] }
         // Nodes that are still opening their links must not stop those that serve.
         let hasAllAlive = !search.alive.isEmpty && search.alive.isSubset(of: best)
-        return 2 * best.count > total || hasAllAlive ? best : []
+        return search.isMajority(best) || hasAllAlive ? best : []
     }
 
     private init(
@@ -41,6 +47,12 @@ package struct ServingMajority {
         self.links = links
         alive = nodes.filter { nodeRegistry[$0]?.isOver == false }
         inService = nodes.filter { nodeRegistry[$0]?.isInService == true }
+        storing = nodes.filter { !nodeRegistry.isFront($0) }
+        withClients = alive.filter { nodeRegistry[$0]?.role != .store }
+    }
+
+    private func isMajority(_ nodes: Set<NodeID>) -> Bool {
+        2 * storing.count(where: nodes.contains) > nodeCount
     }
 
     private mutating func visit(_ nodes: Set<NodeID>, _ earlier: [BrokenLink]) {
@@ -68,9 +80,11 @@ package struct ServingMajority {
         stepsLeft -= links.count
         // If a link fails in one direction, the likelier cause is the node that does not hear.
         let unheard = links.count { nodes.contains($0.to) }
-        let merits = [
-            2 * nodes.count > nodeCount ? 1 : 0, nodes.intersection(alive).count,
-            nodes.intersection(inService).count, nodes.count, -unheard,
+        let keepsClients = 2 * withClients.count(where: nodes.contains) >= withClients.count
+        let (live, stores) = (nodes.intersection(alive), nodes.intersection(storing))
+        let merits: [Int] = [
+            isMajority(nodes) ? 1 : 0, keepsClients ? 1 : 0, live.count(where: stores.contains),
+            live.count, nodes.intersection(inService).count, stores.count, nodes.count, -unheard,
         ]
         // Lower IDs win a tie, whatever the order of the search.
         let rank = merits + nodes.sorted().map { -Int(clamping: $0.rawValue) }

@@ -67,7 +67,9 @@ extension ConsensusMachine {
         }
         let isLed = known.leaderHeardAt.map { peers.ticks - $0 < options.electionTicks } ?? false
         if isLeaders { uninitializedReplicas[range]?.leaderHeardAt = peers.ticks }
-        guard peers.ticks - known.since >= options.electionTicks else { return }
+        // `system` never splits, and a front node waits for it at every start.
+        let isUrgent = isLeaders && connectivity.links.nodeRegistry.isFront(address.node)
+        guard isUrgent || peers.ticks - known.since >= options.electionTicks else { return }
         if !isLeaders {
             if !isLed || message.isTransfer { vote(message, range, sender) }
         } else if !hasNeverHeldEntries(message.to, of: range) {

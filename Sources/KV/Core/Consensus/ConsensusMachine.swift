@@ -184,8 +184,10 @@ package final class ConsensusMachine {
             forget(try reader.readRangeID(body))
         } else if kind == .nodeRegistry {
             let nodeRegistry = try NodeRegistry(body)
-            peers.remove(nodeRegistry.all(.gone))
             recovery.note(nodeRegistry)
+            // An older registry may show the ID of a running front node as gone.
+            guard nodeRegistry.version >= connectivity.links.nodeRegistry.version else { return }
+            peers.remove(nodeRegistry.all(.gone))
             followMembers(of: nodeRegistry)
         } else if kind == .nodeSilent {
             recordPeerUnreachable()

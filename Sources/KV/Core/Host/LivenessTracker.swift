@@ -115,6 +115,23 @@ struct LivenessTracker: ~Copyable {
             else { continue }
             changes.append(fence)
         }
+        return changes + checkAdmissions(in: nodeRegistry, after: elapsed, at: now)
+    }
+
+    /// Returns a `.fence` for each front node that has vanished before its epoch began.
+    private mutating func checkAdmissions(
+        in nodeRegistry: NodeRegistry, after elapsed: Duration, at now: Instant
+    ) -> [EpochChange] {
+        var changes: [EpochChange] = []
+        for node in view?.unreachable ?? [] {
+            guard let known = nodeRegistry[node], known.isJoining else { continue }
+            let silence = silences[node, default: .zero] + elapsed
+            silences[node] = silence
+            guard silence >= RoleLimits.joinSilenceMax,
+                let fence = change(.fence, node, known.nextEpoch, at: now)
+            else { continue }
+            changes.append(fence)
+        }
         return changes
     }
 
@@ -126,7 +143,10 @@ struct LivenessTracker: ~Copyable {
 
     /// Records an update of the node registry. The next change of any node may then be proposed
     /// without delay.
-    mutating func recordRegistryUpdate() { proposedAt = [:] }
+    mutating func recordRegistryUpdate(_ nodeRegistry: NodeRegistry) {
+        proposedAt = [:]
+        for node in nodeRegistry.all(.gone) { silences[node] = nil }
+    }
 
     /// Returns an epoch change once, and again after a delay if it has not taken effect.
     private mutating func change(

@@ -68,6 +68,7 @@ extension RangeHost {
         let update = try NodeRegistry(body)
         // The sender, another node or another loop of this node, may have an older version.
         guard update.version >= nodeRegistry.version else { return }
+        guard !update.predatesAdmission(of: address.node, in: epoch) else { return }
         placement.record(update, at: now)
         let begun = update.alive.filter { update[$0]?.epoch != nodeRegistry[$0]?.epoch }
         nodeRegistry = update
@@ -77,7 +78,7 @@ extension RangeHost {
             fenceEnded(in: replica)
             proposeClockSync(of: replica, to: begun)
         }
-        liveness.recordRegistryUpdate()
+        liveness.recordRegistryUpdate(update)
     }
 
     /// Proposes a fence in a range for every ended epoch that the range has not fenced yet.

@@ -174,6 +174,7 @@ package final class RangeHost {
         sendBuffer.versions.require(state.version, for: state.descriptor.id)
         replica.version = state.version
         replica.members = state.members
+        machine.membersChanged(state.members)
         // No loop has cached a route yet, so no response has to wait for an invalidation.
         replica.lanes.releaseAll()
         replica.logIndex = state.logIndex

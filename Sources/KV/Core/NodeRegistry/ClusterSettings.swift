@@ -72,6 +72,6 @@ package enum VotersRefusal: Equatable, Sendable {
     case outOfRange
     /// An even number of voters tolerates no more failures than one voter fewer.
     case even
-    /// Only `available` nodes are alive and not leaving.
+    /// Only `available` nodes store data, are alive and are not leaving.
     case tooFewNodes(available: Int)
 }

@@ -13,6 +13,7 @@ extension NodeRegistry {
     }
 
     private func succeeds(_ node: Node, _ dead: Node) -> Bool {
+        guard node.role.storesData, dead.role.storesData else { return false }
         guard !node.isOver, node.standing == .stays else { return false }
         if node.address != nil, node.address == dead.address { return true }
         // A pod keeps its name but not its address. Nodes that share a host also share a name.

@@ -12,7 +12,8 @@ package struct NodeRegistry: Equatable, Sendable {
         /// The node is leaving, and its votes are being moved to other nodes. If it restarts before
         /// that is done, it continues leaving in its next epoch.
         case leaves = 1
-        /// The node has left permanently. Any node that uses its ID is rejected.
+        /// The node has left permanently. Any node that uses its ID is rejected, until a front
+        /// node's ID is given to the next front node.
         case gone = 2
         /// Other nodes have taken over its votes. It becomes `gone` as soon as its epoch ends.
         case left = 3
@@ -27,6 +28,11 @@ package struct NodeRegistry: Equatable, Sendable {
         /// The address on which the node accepts links. Nil until it has announced one.
         package var address: ListenAddress?
         package var standing = Standing.stays
+        package var role = NodeRole.full
+        /// The ticket with which a front node was admitted, and otherwise 0.
+        package var ticket: UInt64 = 0
+        /// Whether the node leaves only to join again in another role.
+        package var isRejoining = false
         /// Whether an operator has taken the node out of service. A drained node serves no clients
         /// and leads only ranges that no other node can lead. It keeps its votes. The flag persists
         /// across restarts.
@@ -50,7 +56,7 @@ package struct NodeRegistry: Equatable, Sendable {
         /// Whether the node was told to leave and is not gone yet.
         package var isLeaving: Bool { standing == .leaves || standing == .left }
 
-        /// Whether the node accepts clients and is expected to keep doing so.
+        /// Whether the node does the work of its role and is expected to keep doing so.
         package var isInService: Bool { standing == .stays && !isOver && !isDrained }
 
         /// The last fenced epoch, or 0 if there is none.
@@ -98,7 +104,7 @@ package struct NodeRegistry: Equatable, Sendable {
     package func refusal(ofVoters count: Int) -> VotersRefusal? {
         guard ClusterSettings.voterCounts.contains(count) else { return .outOfRange }
         guard count % 2 == 1 else { return .even }
-        let available = nodes.values.count { $0.standing == .stays && !$0.isOver }
+        let available = storing(.stays).count { nodes[$0]?.isOver == false }
         return count <= available ? nil : .tooFewNodes(available: available)
     }
 
@@ -119,7 +125,7 @@ package struct NodeRegistry: Equatable, Sendable {
 
     // MARK: Changes, each at a position of the log
 
-    private mutating func change(
+    mutating func change(
         _ node: NodeID, at position: UInt64, _ body: (inout Node) -> Void
     ) {
         body(&nodes[node, default: Node()])
@@ -145,16 +151,21 @@ package struct NodeRegistry: Equatable, Sendable {
     }
 
     /// Fences a node's epochs up to `epoch`. Returns false if there was nothing to fence. A node
-    /// with status `left` becomes `gone`.
+    /// with status `left` becomes `gone`, and so does a front node.
     mutating func end(
         _ node: NodeID, through epoch: LivenessEpoch, at position: UInt64, time: WallTime = .zero
     ) -> Bool {
         if epoch == Self.allEpochs { return expel(node, at: position) }
+        if let known = nodes[node], known.isJoining, known.nextEpoch == epoch {
+            cancelAdmission(of: node, at: position)
+            return true
+        }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
         change(node, at: position) {
             $0.isOver = true
             $0.endedAt = time
             if $0.standing == .left { $0.standing = .gone }
+            if $0.role == .front { $0.standing = .gone }
         }
         return true
     }
@@ -163,10 +174,16 @@ package struct NodeRegistry: Equatable, Sendable {
     package static let allEpochs = LivenessEpoch(.max)
 
     /// Expels a node. After a recovery, the registry may not know the node or its latest epochs,
-    /// although other ranges do.
+    /// although other ranges do. The ID of an expelled front node is not used again.
     private mutating func expel(_ node: NodeID, at position: UInt64) -> Bool {
-        guard nodes[node]?.standing != .gone, makeRoom(for: node) else { return false }
+        guard nodes[node]?.standing != .gone || isFront(node), makeRoom(for: node) else {
+            return false
+        }
         change(node, at: position) {
+            if $0.role == .front {
+                ($0.role, $0.ticket) = (.full, 0)
+                $0.epoch.rawValue &+= RoleLimits.epochLeap
+            }
             $0.epoch = LivenessEpoch($0.epoch.rawValue &+ RecoveryLimits.epochLeap)
             $0.isOver = true
             $0.standing = .gone
@@ -174,8 +191,10 @@ package struct NodeRegistry: Equatable, Sendable {
         return true
     }
 
-    mutating func apply(_ command: NodeRegistryCommand, at position: UInt64) -> NodeRegistryResponse
-    {
+    /// `replicas` are the nodes in the Raft group of `system`.
+    mutating func apply(
+        _ command: NodeRegistryCommand, at position: UInt64, time: WallTime, replicas: [NodeID]
+    ) -> NodeRegistryResponse {
         switch command {
         case .found(let addresses, let votersMax, let copiesMax):
             // Every initial member proposes this command. Only the first one takes effect.
@@ -189,6 +208,10 @@ package struct NodeRegistry: Equatable, Sendable {
             if nodes[node]?.standing == .gone { return .gone }
             guard votersMax > 0, makeRoom(for: node) else { return .full }
             change(node, at: position) { $0.address = address }
+        case .admitFront(let request, let address):
+            return admitFront(request, address, at: position, time: time, replicas: replicas)
+        case .setRole(let node, let epoch, let role):
+            return setRole(role, of: node, in: epoch, at: position)
         case .leave(let node): return leave(node, at: position)
         case .drain(let node, let isDrained): return drain(node, isDrained, at: position)
         case .left(let node):
@@ -199,6 +222,7 @@ package struct NodeRegistry: Equatable, Sendable {
         case .remove(let node):
             guard let known = nodes[node], known.standing != .gone else { return .unknown }
             guard known.isOver else { return .alive }
+            if known.isJoining { cancelAdmission(of: node, at: position) }
             change(node, at: position) { $0.standing = .gone }
         case .setZone(let node, let zone):
             guard let known = nodes[node], known.standing != .gone else { return .unknown }
@@ -261,7 +285,9 @@ package struct NodeRegistry: Equatable, Sendable {
         guard let known = nodes[node], known.standing != .gone else { return .unknown }
         guard !known.isOver else { return .dead }
         guard !known.isLeaving else { return .done }
-        guard hasOtherNodeInService(node) else { return .last }
+        guard known.role == .front || hasOtherNodeInService(node, \.storesData) else {
+            return .last
+        }
         change(node, at: position) { $0.standing = .leaves }
         return .done
     }
@@ -271,17 +297,20 @@ package struct NodeRegistry: Equatable, Sendable {
     {
         guard let known = nodes[node], known.standing != .gone else { return .unknown }
         guard known.isDrained != isDrained else { return .done }
-        guard hasOtherNodeInService(node) || !isDrained else { return .last }
+        let hasOther = hasOtherNodeInService(node) {
+            known.role.servesClients ? $0.servesClients : $0.storesData
+        }
+        guard hasOther || !isDrained else { return .last }
         change(node, at: position) { $0.isDrained = isDrained }
         return .done
     }
 
-    private func hasOtherNodeInService(_ node: NodeID) -> Bool {
-        nodes.contains { $0.key != node && $0.value.isInService }
+    private func hasOtherNodeInService(_ node: NodeID, _ canTakeOver: (NodeRole) -> Bool) -> Bool {
+        nodes.contains { $0.key != node && $0.value.isInService && canTakeOver($0.value.role) }
     }
 
     /// If the registry is full, evicts the node that left earliest to make room for a new one.
-    private mutating func makeRoom(for node: NodeID) -> Bool {
+    mutating func makeRoom(for node: NodeID) -> Bool {
         guard nodes[node] == nil, nodes.count >= RangeLimits.replicasMax else { return true }
         let oldest = all(.gone).min {
             (nodes[$0]?.changedAt ?? 0, $0) < (nodes[$1]?.changedAt ?? 0, $1)
@@ -314,10 +343,12 @@ package struct NodeRegistry: Equatable, Sendable {
 ///   version u8 = 1 | position u64 | voters u8 | count u16, each: node u64 | node's record
 ///   copies u8 | settings, if any have been changed: see `ClusterSettings`
 ///   node's record: epoch u64 | flags u8 | status u8 | position u64 | address: length u16, text
+///                  ticket, if it is a front node: u64
 ///                  zone, if flag 4 is set: length u16, text
 ///                  name, if flag 8 is set: length u16, text
 ///                  versions, if flag 16 is set: oldest u8, newest u8
 ///                  ended at, if flag 64 is set: u64
+///   status:        standing + 16 * role + 64 if it is rejoining
 ///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name, 16 has versions,
 ///                  32 they were registered in this epoch, 64 has an end time
 /// ```
@@ -354,15 +385,18 @@ extension NodeRegistry {
 }
 
 extension NodeRegistry.Node {
+    private var status: UInt8 { standing.rawValue | role.code << 4 | (isRejoining ? 64 : 0) }
+
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: epoch.rawValue)
         let texts: UInt8 = (zone.isEmpty ? 0 : 4) | (name.isEmpty ? 0 : 8)
         let versionFlags: UInt8 = (versions == nil ? 0 : 16) | (areVersionsCurrent ? 32 : 0)
         let fields = texts | versionFlags | (endedAt == .zero ? 0 : 64)
         writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | fields)
-        writer.append(standing.rawValue)
+        writer.append(status)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
+        if role == .front { writer.append(bigEndian: ticket) }
         if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
         if !name.isEmpty { writer.append(lengthPrefixed16: Array(name.utf8)) }
         versions?.encode(into: &writer)
@@ -374,12 +408,16 @@ extension NodeRegistry.Node {
         let flags = try reader.readUInt8(bytes)
         isOver = flags & 1 != 0
         isDrained = flags & 2 != 0
-        guard let standing = NodeRegistry.Standing(rawValue: try reader.readUInt8(bytes)) else {
+        let status = try reader.readUInt8(bytes)
+        guard let standing = NodeRegistry.Standing(rawValue: status & 0x8F) else {
             throw ByteShortage()
         }
         self.standing = standing
+        role = try NodeRole(code: status >> 4 & 3)
+        isRejoining = status & 64 != 0
         changedAt = try reader.readUInt64(bytes)
         address = try reader.readAddress(bytes)
+        if role == .front { ticket = try reader.readUInt64(bytes) }
         if flags & 4 != 0 { zone = try reader.readName(bytes) }
         if flags & 8 != 0 { name = try reader.readName(bytes) }
         if flags & 16 != 0 { versions = try VersionRange(bytes, reader: &reader) }

@@ -11,6 +11,8 @@ import Base
 ///   set paused: ... kind u8 | is paused u8
 ///   versions:   ... kind u8 | node u64 | epoch u64 | oldest u8 | newest u8
 ///   finalize:   ... kind u8 | cluster version u8 | proposing node u64
+///   front node: ... kind u8 | `FrontRequest` | address
+///   set role:   ... kind u8 | node u64 | epoch u64 | role u8
 /// ```
 package enum NodeRegistryCommand: Equatable, Sendable {
     /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
@@ -20,6 +22,11 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         copiesMax: Int = NodeRegistry.defaultCopies)
     /// Adds a new node, or updates the address of an existing one.
     case admit(NodeID, ListenAddress)
+    /// Gives a starting front node an ID and an epoch. Needs `ClusterVersion.isolation`.
+    case admitFront(FrontRequest, ListenAddress)
+    /// Records the role of a node that stores data. With `front`, the node starts to leave. Each
+    /// node proposes its own. Needs `ClusterVersion.isolation`.
+    case setRole(NodeID, LivenessEpoch, NodeRole)
     /// Starts the graceful departure of a live node. Other nodes take over its replicas first.
     case leave(NodeID)
     /// Permanently removes a dead node.
@@ -48,6 +55,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     package static let key: [UInt8] = [1]
 
     private enum Kind: UInt8 {
+        case admitFront = 20, setRole
         case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
         case setName, setVersions, finalize
     }
@@ -78,6 +86,15 @@ package enum NodeRegistryCommand: Equatable, Sendable {
             writer.append(Kind.admit.rawValue)
             writer.append(bigEndian: node.rawValue)
             writer.append(address: address)
+        case .admitFront(let request, let address):
+            writer.append(Kind.admitFront.rawValue)
+            request.encode(into: &writer)
+            writer.append(address: address)
+        case .setRole(let node, let epoch, let role):
+            writer.append(Kind.setRole.rawValue)
+            writer.append(bigEndian: node.rawValue)
+            writer.append(bigEndian: epoch.rawValue)
+            writer.append(role.code)
         case .leave(let node):
             writer.append(Kind.leave.rawValue)
             writer.append(bigEndian: node.rawValue)
@@ -134,6 +151,14 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         case .admit:
             let (node, address) = try Self.readNode(bytes, &reader)
             self = .admit(node, address)
+        case .admitFront:
+            let request = try FrontRequest(bytes, reader: &reader)
+            guard let address = try reader.readAddress(bytes) else { throw ByteShortage() }
+            self = .admitFront(request, address)
+        case .setRole:
+            let node = NodeID(try reader.readUInt64(bytes))
+            let epoch = LivenessEpoch(try reader.readUInt64(bytes))
+            self = .setRole(node, epoch, try NodeRole(code: try reader.readUInt8(bytes)))
         case .leave: self = .leave(NodeID(try reader.readUInt64(bytes)))
         case .remove: self = .remove(NodeID(try reader.readUInt64(bytes)))
         case .drain:

@@ -22,8 +22,12 @@ package final class NodeRegistryMachine: RangeMachine {
     private let loops: [WorkerAddress]
     /// Whether the loops have not been sent the current registry yet.
     private var needsBroadcast = true
+    /// The nodes in the range's Raft group, as of the entry that is being applied.
+    private var replicas: [NodeID] = []
 
     package init(loops: [WorkerAddress]) { self.loops = loops }
+
+    package func membersChanged(_ members: GroupMembers) { replicas = members.nodes.map(\.node) }
 
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
@@ -46,7 +50,8 @@ package final class NodeRegistryMachine: RangeMachine {
         var response = NodeRegistryResponse.malformed
         if let command = try? NodeRegistryCommand(command) {
             change(output) { nodeRegistry in
-                response = nodeRegistry.apply(command, at: position.index)
+                response = nodeRegistry.apply(
+                    command, at: position.index, time: position.time, replicas: replicas)
                 return response == .done
             }
         }

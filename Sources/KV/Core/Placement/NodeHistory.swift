@@ -16,7 +16,7 @@ package struct NodeHistory {
         let old = self
         self = NodeHistory()
         replaced = Set(nodeRegistry.successors.keys)
-        for (node, known) in nodeRegistry.nodes {
+        for (node, known) in nodeRegistry.nodes where known.role.storesData {
             if known.isOver { fencedSince[node] = old.fencedSince[node] ?? now }
             guard known.isInService else { continue }
             // A restart begins the wait again, even if no update showed the node as fenced.

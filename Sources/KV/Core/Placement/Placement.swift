@@ -9,7 +9,7 @@ import Base
 ///
 /// | store | nodes with a replica |
 /// |---|---|
-/// | system | all |
+/// | system | all; front nodes are learners, and have no other replica |
 /// | dist | `NodeRegistry.copiesMax`, the same for each range: they match topics locally |
 /// | retain | `NodeRegistry.copiesMax` |
 /// | inbox | `NodeRegistry.voters(of:)`: every stored message is written to each of them |
@@ -48,6 +48,7 @@ package struct Placement {
     private let store: StoreKind
     private let nodes: [PlacementNode]
     private let leaving: [NodeID]
+    private let fronts: [NodeID]
     private let isPartial: Bool
     /// The numbers of replicas and of voters per range that `nodes` allow.
     private let copies: Int
@@ -64,7 +65,10 @@ package struct Placement {
         let voters = nodeRegistry.voters(of: store)
         self.store = store
         nodes = PlacementNode.all(in: nodeRegistry, away: away, settled: settled)
-        leaving = nodeRegistry.all(.leaves) + nodeRegistry.all(.left)
+        leaving = nodeRegistry.storing(.leaves) + nodeRegistry.storing(.left)
+        fronts =
+            store == .system
+            ? nodeRegistry.fronts.filter { nodeRegistry[$0]?.standing != .gone } : []
         isPartial = Self.isPartial(store, nodeRegistry)
         copies = min(Self.copies(of: store, voters: voters, nodeRegistry), nodes.count)
         voterCount = Self.voterCount(copies, votersMax: voters)
@@ -89,7 +93,7 @@ package struct Placement {
             let learners = holders[index].filter { !voters[index].contains($0) }
             return Members(
                 range: range.range, voters: voters[index].map { nodes[$0].id },
-                learners: learners.map { nodes[$0].id } + staying)
+                learners: learners.map { nodes[$0].id } + staying + fronts)
         }
     }
 
@@ -185,6 +189,9 @@ extension Placement {
     /// Whether there are, or may have been, more nodes than replicas of a store's ranges. It stays
     /// true when the number of voters rises, because nodes need reports until their replicas exist.
     package static func isPartial(_ store: StoreKind, _ nodeRegistry: NodeRegistry) -> Bool {
+        if store != .system, nodeRegistry.nodes.values.contains(where: { $0.role == .front }) {
+            return true
+        }
         let fewest = nodeRegistry.settings.voters(of: store) == nil ? nodeRegistry.votersMax : 1
         return nodeRegistry.votersMax > 0
             && nodeRegistry.nodes.count > copies(of: store, voters: fewest, nodeRegistry)

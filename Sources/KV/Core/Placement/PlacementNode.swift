@@ -1,6 +1,6 @@
 import Base
 
-/// What placement knows about a node that is not leaving.
+/// What placement knows about a node that stores data and is not leaving.
 struct PlacementNode {
     let id: NodeID
     /// Equal for the nodes of one zone. A node without `cluster.zone` is a zone of its own, so that
@@ -16,7 +16,7 @@ struct PlacementNode {
     static func all(in nodeRegistry: NodeRegistry, away: Set<NodeID>, settled: Set<NodeID>)
         -> [PlacementNode]
     {
-        let ids = nodeRegistry.all(.stays)
+        let ids = nodeRegistry.storing(.stays)
         let zones = ids.map { nodeRegistry[$0]?.zone ?? "" }
         return ids.enumerated().map { index, id in
             PlacementNode(

@@ -23,10 +23,14 @@ struct RecoveryState {
     /// The members that have left according to that registry or an earlier one. Registries may
     /// arrive in any order.
     private(set) var gone: Set<NodeID> = []
+    /// Front nodes take no part. They are expelled with the lost nodes, and join again.
+    private(set) var fronts: Set<NodeID> = []
 
     mutating func note(_ nodeRegistry: NodeRegistry) {
         members = Set(nodeRegistry.nodes.keys)
-        gone = gone.intersection(nodeRegistry.nodes.keys).union(nodeRegistry.all(.gone))
+        gone = gone.intersection(nodeRegistry.nodes.keys).union(nodeRegistry.storing(.gone))
+        fronts = fronts.intersection(nodeRegistry.nodes.keys).union(nodeRegistry.fronts)
+            .subtracting(gone)
     }
 }
 
@@ -86,6 +90,9 @@ extension ConsensusMachine {
     // MARK: The coordinator
 
     private func begin(_ request: RecoveryRequest, _ ticket: UInt64, for requester: WorkerAddress) {
+        if recovery.fronts.contains(address.node) {
+            return tell(.response(ticket, RecoveryResponse(.front)), to: requester)
+        }
         if request.lost.contains(address.node) {
             return tell(
                 .response(ticket, RecoveryResponse(.heard, nodes: [address.node])), to: requester)
@@ -100,7 +107,7 @@ extension ConsensusMachine {
 
     private func tickSurvey() {
         guard var survey = recovery.survey else { return }
-        let response = survey.run.response
+        let response = survey.run.response(fronts: recovery.fronts)
         if response.verdict == .silent,
             !hasPassed(RecoveryLimits.surveyTimeouts, survey.run.startedAt)
         {
@@ -109,7 +116,7 @@ extension ConsensusMachine {
         recovery.survey = nil
         tell(.response(survey.ticket, response), to: survey.requester)
         guard response.verdict == .possible, survey.request.acceptsDataLoss else { return }
-        survey.run.beginRound(.repair)
+        survey.run.beginRepair(expelling: recovery.fronts)
         recovery.run = survey.run
     }
 
@@ -172,7 +179,8 @@ extension ConsensusMachine {
         let silence = RecoveryLimits.silenceTimeouts * options.electionTicks
         return RecoveryReport(
             round: poll.round,
-            known: members.union(views.flatMap { $0.members.nodes.map(\.node) }),
+            known: members.union(views.flatMap { $0.members.nodes.map(\.node) })
+                .subtracting(recovery.fronts),
             gone: recovery.gone,
             heard: poll.lost.intersection(peers.nodes).filter {
                 peers.silence(of: $0) < silence

@@ -50,6 +50,8 @@ package struct RecoveryResponse: Equatable, Sendable {
         case unknown
         /// Another request is being surveyed.
         case busy
+        /// The request was sent to a front node.
+        case front
     }
 
     package var verdict: Verdict

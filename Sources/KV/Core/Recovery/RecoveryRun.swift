@@ -47,11 +47,11 @@ struct RecoveryRun {
     }
 
     /// The response to the operator's request, based on the reports so far.
-    var response: RecoveryResponse {
+    func response(fronts: Set<NodeID>) -> RecoveryResponse {
         let heard = Set(reports.values.flatMap(\.heard))
         if !heard.isEmpty { return RecoveryResponse(.heard, nodes: heard) }
         if !silent.isEmpty { return RecoveryResponse(.silent, nodes: Set(silent)) }
-        let unknown = poll.lost.subtracting(known).subtracting(gone)
+        let unknown = poll.lost.subtracting(known).subtracting(gone).subtracting(fronts)
         if !unknown.isEmpty { return RecoveryResponse(.unknown, nodes: unknown) }
         var response = RecoveryResponse(
             .possible, nodes: poll.lost,
@@ -60,7 +60,13 @@ struct RecoveryRun {
         return response
     }
 
-    mutating func beginRound(_ stage: RecoveryPoll.Stage) {
+    /// The replicas on `fronts` may be ahead of the one from which `system` is recovered.
+    mutating func beginRepair(expelling fronts: Set<NodeID>) {
+        poll.lost.formUnion(fronts)
+        beginRound(.repair)
+    }
+
+    private mutating func beginRound(_ stage: RecoveryPoll.Stage) {
         poll.round &+= 1
         poll.stage = stage
         reports = [:]

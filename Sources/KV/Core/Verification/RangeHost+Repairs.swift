@@ -42,6 +42,7 @@ extension RangeHost {
     private func discardStateIfPossible() -> Instant {
         guard let damage = verifier.damage else { return .distantFuture }
         let nodes = nodeRegistry.nodes.filter { $0.value.standing != .gone }.keys.sorted()
+            .filter { !nodeRegistry.isFront($0) }
         let slot = VerificationLimits.rebuildSlotMilliseconds
         let start = UInt64(nodes.firstIndex(of: address.node) ?? 0) * slot
         let period = UInt64(max(nodes.count, 1)) * slot

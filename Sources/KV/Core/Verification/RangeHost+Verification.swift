@@ -97,14 +97,15 @@ extension RangeHost {
 
     private func finishIfComplete(_ replica: RangeReplica) {
         guard let round = round(of: replica) else { return }
+        // Front nodes have copied their replica from one leader, and must not outvote the others.
         let isComplete = round.hasAllResponses(of: replica.members) {
-            $0 != address.node && nodeRegistry[$0]?.isOver == true
+            $0 != address.node && nodeRegistry[$0]?.isOver == true || nodeRegistry.isFront($0)
         }
         guard isComplete || round.deadline <= now else { return }
         let range = replica.descriptor.id
         let report = VerificationReport(
             range: range, startedAt: round.startedAt, logIndex: round.logIndex,
-            replicas: round.replicas(of: replica.members),
+            replicas: round.replicas(of: replica.members).filter { !nodeRegistry.isFront($0.node) },
             canSpare: { canSpare($0) { _ in true } })
         verifier.rounds[range] = nil
         verifier.reports[range] = report

@@ -112,6 +112,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// because consensus retries lost messages itself.
     package func linkEvent(_ event: LinkEvent) {
         guard case .reachable(let other, _) = event, let gossip else { return }
+        // Front nodes that start together would find each other first, and then stop searching.
+        if cluster?.options.front != nil, nodeRegistryLinks.nodeRegistry.isFront(other) { return }
         sendBuffer.send(.gossipAddress, to: WorkerAddress(node: other, worker: .consensus)) {
             gossip.advertised.encode(into: &$0)
         }

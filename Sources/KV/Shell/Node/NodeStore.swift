@@ -265,6 +265,15 @@ package final class NodeStore: RangeSource, Sendable {
         invariant(isTaken, "the checkpoint queue is full")
     }
 
+    /// Records that the next start may empty the directory, and then calls `done` on another
+    /// thread.
+    package func markDisposable(isDrained: Bool, then done: @escaping @Sendable () -> Void) {
+        snapshots.run { [directory] _ throws(StoreError) in
+            try directory.markDisposable(isDrained: isDrained)
+            done()
+        }
+    }
+
     /// Raises the directory's format to the cluster's active version. At most one job is queued. If
     /// the write fails, the next call repeats it; until then an older release still stops at the
     /// first log entry or range of the later version.

@@ -18,6 +18,10 @@ enum ClusterRules {
             problems.append(("cluster.voters", "cluster.voters: " + text))
         }
         guard let own = configuration.nodeEndpoint else {
+            if cluster.role != .full {
+                let text = "cluster.role: \(cluster.role) needs a cluster; set listeners.links"
+                return problems + [("cluster.role", text)]
+            }
             if cluster.nodes.isEmpty, cluster.join.isEmpty { return problems }
             return problems + [
                 (list, "listeners.links: is required, so that other nodes can connect to this one")
@@ -27,7 +31,8 @@ enum ClusterRules {
         problems += keyProblems(own, configuration)
         problems += membershipProblems(own, cluster).map { Problem(list, $0) }
         if configuration.storage != .disk {
-            problems.append(("storage", "storage: must be disk for a node of a cluster"))
+            let hint = cluster.role == .front ? "; a temporary dataDirectory is enough" : ""
+            problems.append(("storage", "storage: must be disk for a node of a cluster" + hint))
         }
         return problems
     }

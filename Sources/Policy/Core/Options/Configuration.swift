@@ -115,6 +115,7 @@ package struct Configuration: Equatable, Sendable {
         package var balancer = BalancerConfiguration()
         /// How often each range is verified. Zero disables the schedule.
         package var verifyInterval = Duration.seconds(86_400)
+        package var role = NodeRole.full
         package var voters = 3
         package var replicas = 7
         /// This node's failure domain, or empty if it names none.

@@ -355,6 +355,10 @@ extension ConfigurationDecoder {
         for (option, problem) in problems {
             fail(origin(option), problem)
         }
+        guard !configuration.cluster.role.servesClients else { return }
+        // These are no errors, so that nodes of all roles can share one file.
+        outcome.configuration.listeners.removeAll { $0.kind.isForClients }
+        outcome.configuration.cluster.clientAddress = ""
     }
 
     /// Warns if an option was explicitly set to `""`, because an unset template variable inside
@@ -426,7 +430,8 @@ extension ConfigurationDecoder {
     }
 
     private mutating func checkKinds(_ listeners: [ListenerConfiguration]) {
-        if !listeners.contains(where: { $0.kind.isForClients }) {
+        let servesClients = outcome.configuration.cluster.role.servesClients
+        if servesClients, !listeners.contains(where: { $0.kind.isForClients }) {
             let mark = self.listeners.first { $0.isOff }?.mark ?? .builtIn
             fail(
                 mark,

@@ -87,6 +87,11 @@ package enum OptionTable {
         .flag(
             "cluster.insecure", \.cluster.isInsecure, .restart,
             "Allow unencrypted, unauthenticated traffic between nodes on different hosts."),
+        .choice(
+            "cluster.role", \.cluster.role, .restart,
+            "A `front` node serves clients, stores no sessions, routes or retained messages, and "
+                + "needs no lasting disk. A `store` node stores them, and opens no MQTT listener. "
+                + "A `full` node does both."),
         .text(
             "cluster.zone", \.cluster.zone, "up to 63 ASCII characters without spaces", .restart,
             "The failure domain of this node, such as a rack or an availability zone. The "

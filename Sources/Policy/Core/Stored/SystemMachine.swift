@@ -146,6 +146,8 @@ package final class SystemMachine: RangeMachine {
         registry.fence(node, through: epoch, at: position, output: output)
     }
 
+    package func membersChanged(_ members: GroupMembers) { registry.membersChanged(members) }
+
     package func notifyLoops(_ output: MachineOutput) { registry.notifyLoops(output) }
 
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
