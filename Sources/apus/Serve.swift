@@ -103,6 +103,7 @@ enum Serve {
         switch change {
         case .fenced: SelfRestart.begin(log, "the other nodes have declared this node dead")
         case .recovered: SelfRestart.begin(log, "range recovery has finished")
+        case .rejoining(let reason): SelfRestart.begin(log, reason)
         case .left:
             log.write(.notice, "other nodes have taken over; this node is leaving the cluster")
             _ = kill(getpid(), SIGTERM)

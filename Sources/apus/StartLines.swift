@@ -20,6 +20,9 @@ enum StartLines {
             ])
         if let pollerReason { log.write(.notice, "poller: \(pollerReason)") }
         log.write(.notice, storage(configuration))
+        if configuration.cluster.role == .store {
+            log.write(.notice, "cluster.role: store; this node opens no MQTT listener")
+        }
         for (name, address) in report.listeners {
             let listener = configuration.listeners.first { $0.name == name }
             write(log, name, address, listener)
@@ -77,6 +80,10 @@ enum StartLines {
             return
                 "storage: memory; sessions, subscriptions and retained messages are lost when the "
                 + "process exits"
+        }
+        guard configuration.cluster.role.storesData else {
+            return "cluster.role: front; other nodes keep the data, and "
+                + "\(configuration.dataDirectory) is emptied at every start"
         }
         let fsync = configuration.fsync
         let relaxed = [

@@ -16,7 +16,7 @@ struct AlertRules {
 
     /// The alerts about the whole cluster, as the node with these metrics sees it now.
     static func cluster(_ members: [AdminNode], _ own: MetricsSnapshot?) -> [(Alert, NodeID?)] {
-        var alerts: [(Alert, NodeID?)] = members.filter { !$0.isReachable }.map {
+        var alerts: [(Alert, NodeID?)] = members.filter { !$0.isReachable && !$0.isJoining }.map {
             let name = $0.name.nonEmpty ?? "\($0.node.rawValue)"
             let alert = Alert(
                 "NodeUnreachable", "Node \(name) is unreachable.",

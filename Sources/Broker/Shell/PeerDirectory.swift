@@ -48,7 +48,8 @@ package final class PeerDirectory: Sendable {
     private func members(where isWanted: (NodeRole) -> Bool) -> [NodeID: Node] {
         let registry = nodeRegistry.withLock { $0 }
         return nodes.withLock { $0 }.filter { node, _ in
-            registry[node].map { $0.standing != .gone && !$0.isJoining && isWanted($0.role) } ?? true
+            registry[node].map { $0.standing != .gone && !$0.isJoining && isWanted($0.role) }
+                ?? true
         }
     }
 

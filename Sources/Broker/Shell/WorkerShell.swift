@@ -549,7 +549,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         for case let log as LogEventSink in options.sinks { log.writeDueSummaries() }
         options.eventPublisher?.tick(now: loop.now)
         renewTicketSecrets()
-        if let links { worker.reviewCluster(hasLink: links.isReachable) }
+        reviewCluster()
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
         let span =

@@ -22,7 +22,9 @@ struct ClusterCommand: ParsableCommand {
             let response = try client.send(.get, "cluster/nodes")
             let nodes = try response.items("nodes")
             let hasRoles = nodes.contains { $0["role"] == "front" || $0["role"] == "store" }
-            var head = ["ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION"]
+            var head = [
+                "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION",
+            ]
             head += hasRoles ? ["ROLE", "NAME"] : ["NAME"]
             var fields = ["rangesLed", "rangesVoted", "rangesFollowed", "version"]
             fields += hasRoles ? ["role", "name"] : ["name"]

@@ -26,6 +26,11 @@ enum NodeFault: String, CaseIterable {
     case replacement = "replacements"
     /// A store gets another number of voters, often during a crash, and then its usual number.
     case voterChange = "voter changes"
+    case frontsCrash = "crashes of all front nodes"
+    /// A front node is killed again and again, at any point of its start.
+    case frontRestarts = "restart loops"
+    /// A node changes between `full` and `store`, or trades its role with a front node.
+    case roleChange = "role changes"
     /// Injected together with any other fault.
     case clockJump = "clock jumps"
 }
@@ -60,6 +65,7 @@ final class FaultInjector {
         case remove(NodeID)
         case join(Int)
         case setVoters(StoreKind, Int)
+        case setRole(Int, NodeRole)
         case awaitServing
         /// Waits until every range has its full number of voters, and this node is not among them.
         case awaitPlacement(without: NodeID)
@@ -70,6 +76,9 @@ final class FaultInjector {
         .partition, .partition,
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
         .slowLinks, .rollingRestart, .replacement, .voterChange, .voterChange, .brokenLink,
+    ]
+    private static let roleFaults: [NodeFault] = [
+        .frontsCrash, .frontRestarts, .roleChange, .roleChange,
     ]
     /// The longest duration of a fault. The duration is random, so some faults end before any node
     /// detects them.
@@ -123,7 +132,7 @@ final class FaultInjector {
             case .sever(let ways):
                 history.append("\(step) sever \(ways.map { "\($0.from)>\($0.to)" }.sorted())")
             case .beginShutdown, .kill, .revive, .pause, .slow, .heal, .remove, .join,
-                .awaitPlacement, .setVoters:
+                .awaitPlacement, .setVoters, .setRole:
                 history.append("\(step) \(action)")
             }
             script.removeFirst()
@@ -134,7 +143,8 @@ final class FaultInjector {
     // MARK: Planning
 
     private func plan(_ step: Int) {
-        let fault = Self.faults[random.below(Self.faults.count)]
+        let faults = rig.roles != nil && random.chance(percent: 45) ? Self.roleFaults : Self.faults
+        let fault = faults[random.below(faults.count)]
         let nodes = (0..<rig.options.nodes).shuffled(using: &random)
         let isSingle = fault == .rollingRestart || fault == .replacement
         let count = isSingle ? 1 : 1 + random.below((nodes.count - 1) / 2)
@@ -183,20 +193,53 @@ final class FaultInjector {
                 [.beginShutdown(node), handOver, .kill(node), .revive(node), .awaitServing]
             }
         case .replacement:
+            if rig.roles?.configured[few[0]] == .front { return crash }
             let old = rig.id(of: few[0])
             let change = [Action.remove(old), .join(few[0])].shuffled(using: &random)
             return [.kill(few[0])] + change + [.awaitPlacement(without: old)]
         case .voterChange:
             return voterChange(during: [handOver] + (random.chance(percent: 60) ? crash : []))
+        case .frontsCrash:
+            let fronts = rig.roles?.fronts ?? []
+            return fronts.map(Action.kill) + [wait] + fronts.map(Action.revive)
+        case .frontRestarts:
+            guard let node = rig.roles?.fronts.randomElement(using: &random) else { return [] }
+            return (0..<5).flatMap { _ -> [Action] in
+                [.kill(node), .revive(node), .wait(steps: random.below(2 * Self.handOverStepsMax))]
+            }
+        case .roleChange: return roleChange()
         case .clockJump: return []
         }
+    }
+
+    private var storingCount: Int { rig.roles?.storing.count ?? rig.options.nodes }
+
+    private func roleChange() -> [Action] {
+        guard let roles = rig.roles, let front = roles.fronts.randomElement(using: &random),
+            let node = roles.storing.randomElement(using: &random)
+        else { return [] }
+        let other: NodeRole = roles.configured[node] == .full ? .store : .full
+        if random.chance(percent: 20) { return restart(node, as: other) }
+        let changes = [restart(node, as: .front), restart(front, as: other)]
+        return changes.shuffled(using: &random).flatMap { $0 }
+            + [.awaitPlacement(without: rig.id(of: node))]
+    }
+
+    private func restart(_ node: Int, as role: NodeRole) -> [Action] {
+        var actions: [Action] = [.kill(node), .setRole(node, role), .revive(node)]
+        if role == .front, random.chance(percent: 50) {
+            let victim = random.chance(percent: 50) ? node : rig.roles?.storing.first ?? node
+            let steps = random.below(2 * Self.handOverStepsMax)
+            actions += [.wait(steps: steps), .kill(victim), .revive(victim)]
+        }
+        return actions + [.awaitServing]
     }
 
     /// The usual number is restored, because a replacement could destroy a range's only voter.
     private func voterChange(during actions: [Action]) -> [Action] {
         let store = StoreKind.allCases[random.below(StoreKind.allCases.count)]
-        let usual = Placement.voterCount(rig.options.nodes, votersMax: rig.options.votersMax)
-        let others = [1, 3, 5, 7].filter { $0 != usual && $0 <= rig.options.nodes }
+        let usual = Placement.voterCount(storingCount, votersMax: rig.options.votersMax)
+        let others = [1, 3, 5, 7].filter { $0 != usual && $0 <= storingCount }
         guard let count = others.randomElement(using: &random) else { return actions }
         return [.setVoters(store, count)] + actions
             + [.setVoters(store, usual), .awaitPlacement(without: NodeID(0))]
@@ -239,6 +282,7 @@ final class FaultInjector {
         case .join(let node): return tried % Self.repeatSteps == 0 && rig.replace(node)
         case .setVoters(let store, let count):
             return tried % Self.repeatSteps == 0 && setVoters(of: store, to: count)
+        case .setRole(let node, let role): rig.roles?.configured[node] = role
         case .awaitServing: return (0..<rig.options.nodes).allSatisfy(rig.isServing)
         case .awaitPlacement(let id): return tried % Self.repeatSteps == 0 && isPlaced(without: id)
         }
@@ -295,7 +339,7 @@ final class FaultInjector {
     }
 
     private func isPlaced(without id: NodeID) -> Bool {
-        let count = Placement.voterCount(rig.options.nodes, votersMax: rig.options.votersMax)
+        let count = Placement.voterCount(storingCount, votersMax: rig.options.votersMax)
         return rig.rigWorkers.allSatisfy { rigWorker in
             rigWorker.worker.host.ranges.allSatisfy {
                 $0.voters.count == count && !$0.voters.contains(id)

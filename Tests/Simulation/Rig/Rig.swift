@@ -53,6 +53,8 @@ package final class Rig {
     package private(set) var wallTime = WallTime(milliseconds: 1_700_000_000_000)
     package var random: SeededRandom
     package let options: RigOptions
+    /// Nil unless the options name roles.
+    package let roles: RigRoles?
     /// The tenants' resource usage.
     package let accounts: TenantAccountTable
     /// The mail in flight, by receiving loop.
@@ -122,6 +124,7 @@ package final class Rig {
     package init(seed: UInt64, _ options: RigOptions = RigOptions()) {
         random = SeededRandom(seed: seed)
         self.options = options
+        roles = options.roles.isEmpty ? nil : RigRoles(options.roles)
         let hasDisks = options.nodes > 1 || options.hasDisk
         let loops = options.nodes * options.workers + (hasDisks ? options.nodes : 0)
         mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
@@ -166,7 +169,7 @@ package final class Rig {
     }
 
     private func beginCluster() {
-        let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
+        let ids = (1...(roles?.storing.count ?? options.nodes)).map { NodeID(UInt64($0)) }
         for id in ids { settings.initialMembers[id] = Self.address(of: id) }
         let ranges = NodeOptions.initialRanges(
             perStore: settings.rangeCounts, node: ids[0], workers: options.workers,
@@ -175,6 +178,12 @@ package final class Rig {
         for (index, id) in ids.enumerated() {
             disks.append(RigDisk(id, ranges, seed: random.next()))
             start(index)
+        }
+        for index in ids.count..<options.nodes {
+            disks.append(RigDisk(NodeID(UInt64(index + 1)), [], seed: 0))
+            dead.insert(index)
+            start(index)
+            revive(index)
         }
         // A node accepts clients only when it is ready.
         let isReady = run(20_000) { rigWorkers.allSatisfy { $0.worker.isReady } }
@@ -194,6 +203,7 @@ package final class Rig {
         settings.configurationStore = nodes[node].configuration
         settings.node = disk.node
         settings.epoch = disk.epoch
+        settings.role = roles?.configured[node] ?? .full
         if !options.zones.isEmpty { settings.zone = options.zones[node % options.zones.count] }
         settings.versions =
             nodes[node].versions ?? (options.versions.isEmpty ? nil : options.versions[node])
@@ -254,12 +264,12 @@ package final class Rig {
 
     func configuration(of node: Int) -> ConfigurationStore { nodes[node].configuration }
 
-    func id(of node: Int) -> NodeID { disks[node].node }
+    package func id(of node: Int) -> NodeID { disks[node].node }
 
     /// Asks to join a node with an empty disk and a new ID, to replace a dead node. Starts the new
     /// node and returns true once all other nodes would accept its links.
-    func replace(_ node: Int) -> Bool {
-        let id = NodeID(id(of: node).rawValue + UInt64(options.nodes))
+    func replace(_ node: Int, as newID: NodeID? = nil) -> Bool {
+        let id = newID ?? NodeID(id(of: node).rawValue + UInt64(options.nodes))
         let unaware = rigWorkers.indices.filter {
             !dead.contains(self.node(of: $0)) && rigWorkers[$0].worker.host.nodeRegistry[id] == nil
         }
@@ -269,8 +279,7 @@ package final class Rig {
             return false
         }
         settings.initialMembers[id] = Self.address(of: id)
-        disks[node] = RigDisk(id, [], seed: random.next())
-        revive(node)
+        restart(node, emptyAs: FrontAdmission(node: id, epoch: LivenessEpoch(1)))
         return true
     }
 
@@ -283,6 +292,7 @@ package final class Rig {
     /// Kills a node's process immediately. If `losesPower` is true, unsynced writes are lost.
     package func kill(_ node: Int, losesPower: Bool) {
         deaths += 1
+        roles?.recordExit(of: node)
         dead.insert(node)
         nodes[node].isServing = false
         for index in rigWorkers.indices where self.node(of: index) == node {
@@ -300,10 +310,16 @@ package final class Rig {
         !dead.contains(node(of: link.worker)) && self.restartCount(of: link.worker) == restartCount
     }
 
-    /// Restarts a node. Mail in flight to or from its previous process is dropped.
-    package func revive(_ node: Int) {
+    /// Restarts a node. A front node stays dead until it has been admitted.
+    package func revive(_ node: Int) { if roles?.beginJoin(of: node) != true { restart(node) } }
+
+    /// Drops the mail in flight to or from the earlier processes with the node's index or ID.
+    func restart(_ node: Int, emptyAs new: FrontAdmission? = nil) {
+        if let new {
+            disks[node] = RigDisk(new.node, [], seed: random.next(), firstEpoch: new.epoch.rawValue)
+        }
         nodes[node].restarts += 1
-        for loop in mail.indices where self.node(of: loop) == node {
+        for loop in mail.indices where id(of: self.node(of: loop)) == id(of: node) {
             for other in mail.indices {
                 mail[loop].drop(from: other)
                 mail[other].drop(from: loop)
@@ -345,7 +361,10 @@ package final class Rig {
 
     /// The index of an address in `mail`, or nil if its node was replaced or has not started yet.
     private func index(of address: WorkerAddress) -> Int? {
-        let node = (Int(address.node.rawValue) - 1) % nodes.count
+        var node = (Int(address.node.rawValue) - 1) % nodes.count
+        if roles != nil {
+            node = disks.indices.first { id(of: $0) == address.node && !dead.contains($0) } ?? node
+        }
         guard disks.isEmpty || disks[node].node == address.node else { return nil }
         return address.worker == .consensus
             ? rigWorkers.count + node : node * options.workers + Int(address.worker.rawValue)
@@ -377,6 +396,7 @@ package final class Rig {
 
     /// Opens a connection to a worker. Returns nil if the worker does not accept it.
     package func connect(to worker: Int) -> Link? {
+        let worker = roles?.worker(forClientOf: worker, workers: options.workers) ?? worker
         guard isServing(node(of: worker)) else { return nil }
         let rigWorker = rigWorkers[worker]
         let key = ConnectionKey(nextKey)
@@ -502,6 +522,7 @@ package final class Rig {
         for index in order where nodes[node(of: index)].isRunning && isAwake(index) { turn(index) }
         for index in consensus.indices where nodes[index].isRunning { turnConsensus(index) }
         steps += 1
+        roles?.act(self)
     }
 
     /// Steps until `condition` holds. Returns false if it does not hold within `limit` steps.

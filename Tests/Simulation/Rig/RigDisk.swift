@@ -7,9 +7,10 @@ final class RigDisk: RangeSource {
     let node: NodeID
     let store = MemoryStateStore()
     private let disk: SimulatedDisk
-    private(set) var epoch = LivenessEpoch(0)
+    private(set) var epoch: LivenessEpoch
 
-    init(_ node: NodeID, _ ranges: [RangeDescriptor], seed: UInt64) {
+    init(_ node: NodeID, _ ranges: [RangeDescriptor], seed: UInt64, firstEpoch: UInt64 = 1) {
+        epoch = LivenessEpoch(firstEpoch - 1)
         self.node = node
         disk = SimulatedDisk(seed: seed)
         store.format(ranges)

@@ -21,6 +21,8 @@ package struct RigOptions: Sendable {
     package var rangesPerStore = 4
     /// The number of nodes that replicate routes and retained messages.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// The role of each node, with the front nodes last. Needs `versions` and `mimicsShell`.
+    package var roles: [NodeRole] = []
     /// The zones, which the nodes take in turn. Empty if the nodes name none.
     package var zones: [String] = []
     /// The cluster versions of each node's first release. Empty if the nodes register none.

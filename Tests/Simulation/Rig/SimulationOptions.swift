@@ -1,8 +1,13 @@
+import Base
+
 /// The size and the fault settings of a `SimulationRun`.
 package struct SimulationOptions: Sendable {
     /// The number of steps in which clients are active. A quiet phase follows.
     package var steps = 1_200
     package var nodes = 1
+    /// Adds front nodes, and makes some of the `nodes` store nodes. `varied` chooses the `roles`.
+    package var hasRoles = false
+    private(set) var roles: [NodeRole] = []
     package var votersMax = 3
     /// The number of nodes that replicate the routes. Other nodes query them.
     package var copiesMax = 7
@@ -91,11 +96,20 @@ package struct SimulationOptions: Sendable {
         if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
         if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }
         if stepsBetweenDeaths > 0, seed % 11 < 4 { options.hasBalancer = true }
+        if hasRoles { options.chooseRoles(by: seed) }
         guard nodes == 1 else { return options }
         if seed.isMultiple(of: 6) { options.workers = 1 }
         if seed % 20 == 18 { options.crowd = 160 }
         if seed % 10 == 7 { options.stepsBetweenHomeMoves = 40 }
         return options
+    }
+
+    private mutating func chooseRoles(by seed: UInt64) {
+        var random = SeededRandom(seed: seed ^ 0x401E)
+        let storePercent = [0, 50, 100, 100][random.below(4)]
+        roles = (0..<nodes).map { _ in random.chance(percent: storePercent) ? .store : .full }
+        roles += repeatElement(.front, count: 2 + random.below(3))
+        (nodes, workers) = (roles.count, 2)
     }
 
     /// The options without faults, as a baseline for runs with faults.

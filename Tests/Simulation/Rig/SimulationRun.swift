@@ -66,7 +66,10 @@ package final class SimulationRun {
         var parts = RigOptions()
         parts.nodes = options.nodes
         // The other seeds stay at the oldest version, like an upgrade that is not finalized.
-        if seed % 7 != 0 { parts.versions = Array(repeating: .supported, count: options.nodes) }
+        if seed % 7 != 0 || options.hasRoles {
+            parts.versions = Array(repeating: .supported, count: options.nodes)
+        }
+        parts.roles = options.roles
         parts.votersMax = options.votersMax
         parts.copiesMax = options.copiesMax
         parts.mimicsShell = options.nodes > 1
@@ -290,6 +293,7 @@ package final class SimulationRun {
             Self.setQueues(tenants, options.queueLength + step / 500 % 2, options)
         }
         rig.step()
+        if step % 100 == 0, let violation = rig.roleViolations.first { journal.fail(violation) }
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if options.stepsBetweenHomeMoves > 0, !isQuiet { moveHome() }
         if rig.deaths > deaths {
@@ -394,6 +398,7 @@ package final class SimulationRun {
                 $0.worker.load.trackers == 0 && $0.worker.load.queries == 0
             }
             && fresh?.client.isConnected != false && faultInjector.isSettled && unfinished == 0
+            && rig.dead.isEmpty && rig.staleMemberships.isEmpty
     }
 
     private var pendingWork: [String] {
@@ -401,7 +406,7 @@ package final class SimulationRun {
             "\($0.client.clientID): connected \($0.client.isConnected), "
                 + "sending \($0.client.sending.count)"
         } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) pending in ranges"]
-            + faultInjector.pendingWork
+            + faultInjector.pendingWork + rig.staleMemberships
     }
 
     // MARK: Checks
@@ -536,6 +541,11 @@ package final class SimulationRun {
                 ("faults of several nodes", faultInjector.multipleCount),
                 ("voters", options.votersMax),
                 ("published after SUBACK", fresh?.publishCount ?? 0),
+            ]
+        }
+        if let roles = rig.roles {
+            report.counts += [
+                ("front nodes", roles.fronts.count), ("IDs reused", roles.reuseCount),
             ]
         }
         report.failures = journal.failures

@@ -7,13 +7,16 @@ import Simulation
 //   simulate cluster SEED [COUNT [NODES [STEPS]]]
 //                          The same with NODES nodes (default 3) and the faults of `NodeFault`.
 //                          Without STEPS, each seed's outages follow.
+//   simulate roles SEED [COUNT [NODES [STEPS]]]
+//                          NODES nodes that store data, and front nodes. No outages follow.
 //   simulate outages SEED [COUNT [NODES]]
 //                          Only the long outages of `OutageRun`.
 // A run is deterministic for a given seed.
 
 let mode = CommandLine.arguments.dropFirst().first
-let isCluster = mode == "cluster" || mode == "outages"
+let isCluster = mode == "cluster" || mode == "outages" || mode == "roles"
 var options = isCluster ? SimulationOptions.dying : SimulationOptions()
+options.hasRoles = mode == "roles"
 let arguments = CommandLine.arguments.dropFirst().compactMap(UInt64.init)
 if isCluster, let nodes = arguments.dropFirst(2).first { options.nodes = Int(clamping: nodes) }
 if isCluster, let steps = arguments.dropFirst(3).first { options.steps = Int(clamping: steps) }
@@ -37,10 +40,11 @@ func passes(_ command: String, _ run: () -> SimulationReport) -> Bool {
 for seed in first..<(first + count) {
     var results: [Bool] = []
     if mode != "outages" {
-        let command = isCluster ? "cluster \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
+        let name = options.hasRoles ? "roles" : "cluster"
+        let command = isCluster ? "\(name) \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
         results.append(passes(command) { SimulationRun(seed: seed, options).run() })
     }
-    if mode == "outages" || isCluster && arguments.count < 4 {
+    if mode == "outages" || mode == "cluster" && arguments.count < 4 {
         let nodes = max(options.nodes, 3)
         results.append(
             passes("outages \(seed) 1 \(nodes)") { OutageRun(seed: seed, nodes: nodes).run() })

@@ -54,7 +54,7 @@ extension AdminClient {
         }
         let outdated = try await outdatedNodes(for: request)
         var firsts: [WorkerAddress] = []
-        for member in responses.nodes {
+        for member in responses.nodes where !member.isJoining {
             if !member.isReachable {
                 responses.unreachable.insert(member.node.rawValue)
             } else if outdated.contains(member.node) {

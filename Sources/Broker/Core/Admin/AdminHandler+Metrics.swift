@@ -82,7 +82,9 @@ extension AdminHandler {
         guard worker.address.worker == WorkerIndex(0) else { return }
         let nodes = nodeList
         snapshot[.nodes] = UInt64(nodes.count)
-        snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable })
+        snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable && !$0.isJoining })
+        snapshot[.frontNodes] = UInt64(nodes.count { $0.role == .front && !$0.isJoining })
+        snapshot[.storeNodes] = UInt64(nodes.count { $0.role == .store })
         snapshot[.diskFree] = worker.nodeLoad.diskFree
         snapshot[.diskTotal] = worker.nodeLoad.diskTotal
         snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0

@@ -30,7 +30,8 @@ extension AdminHandler {
                 rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
                 rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),
                 itself: node == worker.address.node
-                    ? itself : worker.options.peerDirectory[node] ?? .init())
+                    ? itself : worker.options.peerDirectory[node] ?? .init(),
+                role: known.role)
         }
     }
 

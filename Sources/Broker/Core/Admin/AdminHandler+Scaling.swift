@@ -65,12 +65,12 @@ extension AdminHandler {
             let ranges = worker.client.map[store]
             // A cluster with fewer nodes than voters is complete with as many as it can have.
             let possible = Placement.voterCount(
-                max(registry.all(.stays).count, 1), votersMax: voters)
+                max(registry.storing(.stays).count, 1), votersMax: voters)
             return AdminReplicaCounts.Store(
                 kind: store, voters: voters, ranges: ranges.count,
                 rangesComplete: ranges.count { $0.voters.count == possible })
         }
-        let available = registry.all(.stays).count { registry[$0]?.isOver == false }
+        let available = registry.storing(.stays).count { registry[$0]?.isOver == false }
         return AdminReplicaCounts(stores: stores, availableNodes: isClustered ? available : 1)
     }
 

@@ -31,6 +31,10 @@ package struct AdminNode: Equatable, Sendable {
     package var rangesFollowed: UInt32
     /// The metadata that the node reports about itself, or the default if it has reported none.
     package var itself: PeerDirectory.Node
+    package var role = NodeRole.full
+
+    /// Whether this is a front node that is starting. One that has stopped is no longer listed.
+    package var isJoining: Bool { role == .front && state == .down }
 }
 
 extension AdminNode {
@@ -40,6 +44,7 @@ extension AdminNode {
         writer.append(text: address)
         writer.append(bigEndian: epoch.rawValue)
         writer.append(state.rawValue)
+        writer.append(role.code)
         writer.append(flag: isAnswering)
         writer.append(flag: isDrained)
         writer.append(flag: isReachable)
@@ -62,6 +67,7 @@ extension AdminNode {
             throw ByteShortage()
         }
         self.state = state
+        role = try NodeRole(code: try reader.readUInt8(bytes))
         isAnswering = try reader.flag(bytes)
         isDrained = try reader.flag(bytes)
         isReachable = try reader.flag(bytes)

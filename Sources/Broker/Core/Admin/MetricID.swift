@@ -46,6 +46,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     // Replica verification.
     case verifications, verificationsIncomplete, verificationsUnresolved
     case replicasDiverged, replicasDamaged, damagedStateKept
+    // Roles.
+    case frontNodes, storeNodes
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -230,6 +232,10 @@ package enum MetricTable {
         MetricDescriptor(
             .nodesUnreachable, "cluster_nodes_unreachable", .common,
             "Members that this node cannot reach."),
+        MetricDescriptor(
+            .frontNodes, "cluster_front_nodes", .common, "Running members with the role front."),
+        MetricDescriptor(
+            .storeNodes, "cluster_store_nodes", .common, "Members with the role store."),
         MetricDescriptor(
             .snapshotsSent, "snapshots_sent", .counter, "Range snapshots sent to other nodes."),
         MetricDescriptor(

@@ -12,7 +12,8 @@ package struct FrontMembership {
     package init() {}
 
     /// Whether to propose an admission. A node repeats its request until it has been admitted.
-    package mutating func beginAdmission(_ request: FrontRequest, _ registry: NodeRegistry) -> Bool {
+    package mutating func beginAdmission(_ request: FrontRequest, _ registry: NodeRegistry) -> Bool
+    {
         registry.supportsRoles && !registry.hasAdmitted(request)
             && proposed.count < RoleLimits.openAdmissionsMax
             && proposed.insert(request.ticket).inserted

@@ -187,7 +187,8 @@ package final class NodeLoad: Sendable {
         let budget = limits.queuedBytesMax ?? automatic
         var room = budget - queued
         if disk > 0 {
-            room = min(room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
+            room = min(
+                room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
         }
         return QueueSpace(budget: budget, left: room)
     }

@@ -72,6 +72,7 @@ package final class NodeAssembly {
         let changed = environment.membershipChanged
         options.nodeWasFenced = { changed(.fenced) }
         options.hasRecovered = { changed(.recovered) }
+        options.mustRejoin = { changed(.rejoining(reason: $0)) }
         options.hasLeft = { changed(.left) }
         options.isRemoved = { changed(.removed) }
         options.restartAfterDamage = environment.restartAfterDamage

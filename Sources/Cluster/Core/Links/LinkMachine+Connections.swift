@@ -257,7 +257,8 @@ extension LinkMachine {
         hangUp(slot, .refused(verdict), afterFlush: hello != nil)
         counters.turnedAway += 1
         // The owner would admit an unknown node as one that stores data.
-        if let hello, hello.front != nil, verdict == .unknownNode || hello.identity.cluster == .none {
+        if let hello, hello.front != nil, verdict == .unknownNode || hello.identity.cluster == .none
+        {
             return
         }
         if let told = lastRejectionReportedAt, now - told < .seconds(1) { return }

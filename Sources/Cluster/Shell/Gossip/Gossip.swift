@@ -132,6 +132,9 @@ package final class Gossip {
         machine.setSeeds(lookup.addresses + announcedAddresses)
     }
 
+    /// Reads this node's metadata again at the next tick.
+    package func refreshMetadata() { nextMetadata = .zero }
+
     /// Sets the ID of the cluster that this node bootstrapped or joined outside gossip.
     package func setCluster(_ cluster: ClusterID) { machine.setCluster(cluster) }
 

@@ -42,7 +42,8 @@ final class Connectivity {
     func review(_ quorums: Quorums, at time: Duration) -> ClusterView? {
         self.time = time
         let serving = quorums.hasSystem ? links.majority : []
-        exclusions.review(running: links.running, serving: serving, at: time, fronts: links.fronts) {
+        exclusions.review(running: links.running, serving: serving, at: time, fronts: links.fronts)
+        {
             links.nodeRegistry[$0]?.isOver == false && !links.lagging.contains($0)
         }
         probation.release { serving.isEmpty || !links.graph.reachable.contains($0) }

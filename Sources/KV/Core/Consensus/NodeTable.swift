@@ -40,7 +40,9 @@ struct NodeTable {
     mutating func add(_ members: GroupMembers, besides own: NodeID) {
         // Front nodes are peers exactly while the registry has them as members.
         let nodeRegistry = connectivity.links.nodeRegistry
-        for (_, node) in members.nodes where node != own && !nodeRegistry.isFront(node) { add(node) }
+        for (_, node) in members.nodes where node != own && !nodeRegistry.isFront(node) {
+            add(node)
+        }
     }
 
     mutating func add(_ node: NodeID) {

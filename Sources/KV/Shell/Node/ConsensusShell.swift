@@ -99,6 +99,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         if kind == .nodeRegistry, let nodeRegistry = try? NodeRegistry(body) {
             nodeRegistryLinks.follow(nodeRegistry, links, besides: node)
             sendBuffer.versions.activate(nodeRegistry.activeVersion)
+            // A new front node waits to be told about this node's disk.
+            if !nodeRegistry.fronts.isEmpty { gossip?.refreshMetadata() }
         } else if kind == .nodeMoved, let moved = try? MovedNode(body) {
             nodeRegistryLinks.follow(moved, links)
         }
