@@ -3,12 +3,14 @@
 import os
 import pathlib
 import shutil
+import tempfile
 
 from harness import wait_until
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
+from selenium.webdriver.support.select import Select
 
 # The open dialog if there is one, because the page behind it takes no input.
 SCOPE = "(document.querySelector('dialog[open]') ?? document.body)"
@@ -25,12 +27,15 @@ class Browser:
                      "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
         for argument in arguments + (["--no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(argument)
+        self._downloads = pathlib.Path(tempfile.mkdtemp(prefix="apus-downloads-"))
+        options.add_experimental_option("prefs", {"download.default_directory": str(self._downloads)})
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
         self.resize(1440, 900)
 
     def close(self):
         self.driver.quit()
+        shutil.rmtree(self._downloads)
 
     def resize(self, width, height):
         self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
@@ -51,13 +56,15 @@ class Browser:
 
     def control(self, label):
         """Waits for the link, button or tree branch with this label."""
-        script = f"""return [...{SCOPE}.querySelectorAll('a, button, summary')].find(e =>
+        script = f"""return [...{SCOPE}.querySelectorAll('a, button, summary, [role=treeitem]')].find(e =>
             [e.ariaLabel, e.textContent, e.title, e.firstChild?.textContent].includes(arguments[0]))"""
         return wait_until(lambda: self.run(script, label), f"there is a control {label!r}", 30)
 
     def click(self, label):
         def attempt():
             try:
+                # A toast may cover the control.
+                self.run("document.getElementById('toasts').replaceChildren()")
                 self.control(label).click()
             except StaleElementReferenceException:
                 # A live page has redrawn the control.
@@ -74,6 +81,25 @@ class Browser:
         for name, value in values.items():
             self.field(name).clear()
             self.field(name).send_keys(value)
+
+    def choose(self, **texts):
+        for name, text in texts.items():
+            Select(self.field(name)).select_by_visible_text(text)
+
+    def column(self, title):
+        return self.text(f"td[data-title='{title}']").split("\n")
+
+    def settle(self):
+        wait_until(lambda: "Loading…" not in self.text(), "the page has loaded", 30)
+
+    def downloaded(self, pattern):
+        return wait_until(lambda: next((one for one in self._downloads.glob(pattern) if one.stat().st_size), None),
+                          f"{pattern} is downloaded", 30)
+
+    def with_module(self, name, body, *values):
+        """Runs the body of a function that has the console's module as `module`, and `values`."""
+        return self.run(f"const values = arguments; return import('./console/{name}').then(module => {{ {body} }})",
+                        *values)
 
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()

@@ -5,7 +5,7 @@ const tenantItem = "apus.tenant";
 const roles = ["viewer", "operator", "admin"];
 
 /** @type {Caller} */
-let caller = { source: "local", role: "viewer" };
+let caller = { source: "local", role: "viewer", tenantFromUsername: true };
 
 /** @param {Caller} signedIn */
 export function setCaller(signedIn) {
@@ -18,9 +18,33 @@ export const hasRole = (role) => roles.indexOf(caller.role) >= roles.indexOf(rol
 /** False for a key that is limited to one tenant. */
 export const seesCluster = () => caller.tenant === undefined;
 
-export const tenant = () => caller.tenant ?? sessionStorage.getItem(tenantItem) ?? "default";
+export const currentTenant = () => caller.tenant ?? sessionStorage.getItem(tenantItem) ?? "default";
 
 /** @param {string} name */
 export function selectTenant(name) {
   sessionStorage.setItem(tenantItem, name || "default");
+}
+
+/** @param {APIKey} key */
+export const isOwnKey = ({ name, tenant }) =>
+  caller.source === "store" && caller.name === name && caller.tenant === tenant;
+
+/**
+ * Reads `acme/ann` as the node reads it in a CONNECT.
+ * @param {string} login
+ * @returns {{tenant?: string, name: string}}
+ */
+export function splitLogin(login) {
+  const slash = caller.tenantFromUsername ? login.indexOf("/") : -1;
+  return slash > 0 ? { tenant: login.slice(0, slash), name: login.slice(slash + 1) }
+    : { name: login };
+}
+
+/**
+ * The user name that a client sends to log in as this user.
+ * @param {{tenant: string, name: string}} user
+ */
+export function loginOf({ tenant, name }) {
+  const needsTenant = tenant !== "default" || name.includes("/");
+  return caller.tenantFromUsername && needsTenant ? `${tenant}/${name}` : name;
 }

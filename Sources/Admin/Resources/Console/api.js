@@ -1,6 +1,7 @@
 // Calls the HTTP API of the node that served the console.
 
-const keyItem = "apus.key";
+import { currentKey } from "./key-store.js";
+
 /** A little longer than the server's own request timeout. */
 const timeoutMilliseconds = 20000;
 
@@ -16,14 +17,22 @@ export class APIError extends Error {
   }
 }
 
+const statuses = { unauthorized: 401, notFound: 404, preconditionFailed: 412 };
+
 /**
- * Keeps the API key until the browser tab is closed. An empty key is forgotten.
- * @param {string} key
+ * @param {unknown} error
+ * @param {keyof typeof statuses} status
  */
-export function setKey(key) {
-  if (key) sessionStorage.setItem(keyItem, key);
-  else sessionStorage.removeItem(keyItem);
-}
+export const hasStatus = (error, status) =>
+  error instanceof APIError && error.status === statuses[status];
+
+/**
+ * The header that lets a change fail if somebody else has changed the record.
+ * @param {number | undefined} revision undefined if the record must not exist
+ * @returns {Values}
+ */
+export const ifUnchanged = (revision) =>
+  (revision === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${revision}"` });
 
 /**
  * Encodes a name as one segment of a path.
@@ -50,8 +59,8 @@ export function queryText(query) {
 }
 
 /**
- * Sends a request and returns the decoded response. A refused key also raises the event
- * `keyrefused` on the window.
+ * Sends a request and returns its JSON, or the ArrayBuffer of a binary response. A refused key also
+ * raises the event `keyrefused` on the window.
  * @param {string} method
  * @param {string} path below /api/v1
  * @param {Query} query
@@ -61,7 +70,7 @@ export function queryText(query) {
  */
 export async function request(method, path, query = {}, body, extraHeaders) {
   const headers = new Headers(extraHeaders);
-  const key = sessionStorage.getItem(keyItem);
+  const key = currentKey();
   if (key) headers.set("Authorization", `Bearer ${key}`);
   if (body) headers.set("Content-Type", "application/json");
   const timeout = new AbortController();
@@ -69,14 +78,18 @@ export async function request(method, path, query = {}, body, extraHeaders) {
   // The URL is relative, so the console also works under a path prefix of a proxy.
   const response = await fetch(`api/v1${path}${queryText(query)}`, {
     method, headers, body: JSON.stringify(body), signal: timeout.signal,
+    // Lets a closing tab stop its trace.
+    keepalive: method === "DELETE",
   }).catch(() => {
     throw new APIError(0, "the node does not respond; check that it is running and reachable");
   });
   if (response.ok) {
+    const isBinary = response.headers.get("Content-Type") === "application/octet-stream";
+    if (isBinary) return response.arrayBuffer();
     const text = await response.text();
     return text ? JSON.parse(text) : undefined;
   }
-  if (response.status === 401) window.dispatchEvent(new Event("keyrefused"));
+  if (response.status === statuses.unauthorized) window.dispatchEvent(new Event("keyrefused"));
   const problem = await response.json().catch(() => ({}));
   throw new APIError(response.status, problem.detail ?? `HTTP status ${response.status}`);
 }
@@ -86,3 +99,12 @@ export async function request(method, path, query = {}, body, extraHeaders) {
  * @param {Query} [query]
  */
 export const get = (path, query) => request("GET", path, query);
+
+/**
+ * Like `get`, but returns undefined for something that does not exist.
+ * @param {string} path
+ * @param {Query} [query]
+ */
+export const getIfPresent = (path, query) =>
+  get(path, query).catch((error) => (hasStatus(error, "notFound") ? undefined
+    : Promise.reject(error)));

@@ -2,26 +2,45 @@
 
 import { el } from "./dom.js";
 import { button, form, submitButton } from "./forms.js";
-import { row } from "./widgets.js";
+import { stack } from "./widgets.js";
 
 /**
  * Opens a dialog. It closes when `submit` succeeds, and shows the error otherwise.
- * @param {{title: string, action: string, isDestructive?: boolean}} labels
+ * @param {{title: string, action: string, isDestructive?: boolean, isWide?: boolean}} labels
  * @param {Content} content
  * @param {(values: Values) => Promise<unknown>} submit
  */
-export function openDialog({ title, action, isDestructive }, content, submit) {
-  const dialog = el("dialog", { "aria-label": title });
-  dialog.addEventListener("close", () => dialog.remove());
+export function openDialog({ title, action, isDestructive, isWide }, content, submit) {
   // Cancel comes first, so it has the focus in a dialog without fields.
-  const buttons = row(
+  const buttons = el("footer", { class: "row" },
     button("Cancel", () => dialog.close()),
     submitButton(action, { style: isDestructive ? "primary danger" : "primary" }));
-  dialog.append(
-    el("h2", {}, title),
+  const dialog = modal(title, Boolean(isWide),
     form("stack", (values) => submit(values).then(() => dialog.close()), content, buttons));
+}
+
+/**
+ * Opens a dialog that only shows something.
+ * @param {string} title
+ * @param {Content[]} content
+ */
+export function showDialog(title, ...content) {
+  const close = button("Close", () => dialog.close());
+  const dialog = modal(title, true, stack(content, el("footer", { class: "row" }, close)));
+}
+
+/**
+ * @param {string} title
+ * @param {boolean} isWide
+ * @param {Content} content
+ */
+function modal(title, isWide, content) {
+  const dialog = el("dialog", { "aria-label": title, class: isWide && "wide" },
+    el("h2", {}, title), content);
+  dialog.addEventListener("close", () => dialog.remove());
   document.body.append(dialog);
   dialog.showModal();
+  return dialog;
 }
 
 /** A dialog belongs to the page and the tenant for which it was opened. */

@@ -39,11 +39,15 @@ function nodes(content) {
  * @param {Content[]} content
  */
 export function fill(container, ...content) {
+  const children = nodes(content);
+  const old = container.childNodes;
+  // Inserting an element again would reset its scroll position.
+  if (old.length === children.length && children.every((child, at) => child === old[at])) return;
   const focused = document.activeElement;
   const label = focused && container.contains(focused) ? labelOf(focused) : undefined;
-  container.replaceChildren(...nodes(content));
+  container.replaceChildren(...children);
   if (label === undefined) return;
-  const controls = [...container.querySelectorAll("a, button, [tabindex]")];
+  const controls = [...container.querySelectorAll("a, button, summary, [tabindex]")];
   const successor = controls.find((control) => labelOf(control) === label);
   if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
 }

@@ -54,13 +54,31 @@ export function dateTime(milliseconds) {
 }
 
 /**
- * Turns `queueFull` into `queue full`.
+ * The time of day, with the date unless it is today.
+ * @param {number | undefined} milliseconds since 1970
+ */
+export function moment(milliseconds) {
+  if (milliseconds === undefined) return missing;
+  const isToday = new Date(milliseconds).toDateString() === new Date().toDateString();
+  return isToday ? time(milliseconds) : dateTime(milliseconds);
+}
+
+/**
+ * Turns `queueFull` into `queue full`, and `offlineQoS0` into `offline QoS 0`.
  * @param {string} name
  */
-export const words = (name) => name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase();
+export function words(name) {
+  const parts = name.match(/QoS|[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+/g) ?? [];
+  return parts.map((part) => (/^[A-Z][a-z]+$/.test(part) ? part.toLowerCase() : part)).join(" ");
+}
+
+/** @param {string} text */
+export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Orders `pump-2` before `pump-10`. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 /** @param {unknown} error */
 export function errorText(error) {
-  const text = error instanceof Error ? error.message : String(error);
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return capitalized(error instanceof Error ? error.message : String(error));
 }

@@ -1,6 +1,6 @@
 // Buttons, input fields and forms.
 
-import { hasRole } from "./access.js";
+import { hasRole, seesCluster } from "./access.js";
 import { el, fill } from "./dom.js";
 import { errorText } from "./format.js";
 import { toast } from "./toast.js";
@@ -10,6 +10,7 @@ import { errorNotice, stack } from "./widgets.js";
  * @typedef {object} ButtonOptions
  * @property {Role} [role] the lowest role for which the button is enabled
  * @property {string} [style]
+ * @property {boolean} [needsCluster] true if a key that is limited to a tenant may not use it
  * @property {boolean} [disabled]
  * @property {string} [subject] what the button acts on, for screen readers
  */
@@ -19,11 +20,13 @@ import { errorNotice, stack } from "./widgets.js";
  * @param {ButtonOptions} options
  * @returns {Attributes}
  */
-function buttonAttributes(label, { role = "viewer", style, disabled, subject }) {
+function buttonAttributes(label, { role = "viewer", needsCluster, style, disabled, subject }) {
+  const obstacle = needsCluster && !seesCluster() ? "This needs a key of the whole cluster."
+    : !hasRole(role) && `This needs a key with the role ${role}.`;
   return {
     class: style,
-    disabled: disabled || !hasRole(role),
-    title: !hasRole(role) && `This needs a key with the role ${role}.`,
+    disabled: disabled || Boolean(obstacle),
+    title: obstacle,
     "aria-label": subject !== undefined && `${label} ${subject}`,
   };
 }
@@ -69,19 +72,68 @@ export function submitButton(label, options = {}) {
 /**
  * @param {string} label
  * @param {HTMLElement} control
+ * @param {Content} [hint]
  */
-export const field = (label, control) =>
-  el("label", { class: "field" }, el("span", {}, label), control);
+export const field = (label, control, hint) => el("label", { class: "field" },
+  el("span", {}, label), control, hint !== undefined && el("small", {}, hint));
+
+/** The attributes of a field whose text the browser must not correct. */
+export const literal = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
 
 /**
  * @param {string} label
  * @param {string} name
  * @param {Attributes} [attributes]
+ * @param {Content} [hint]
  */
-export function input(label, name, attributes) {
-  const literal = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
-  return field(label, el("input", { name, ...literal, ...attributes }));
+export const input = (label, name, attributes, hint) =>
+  field(label, el("input", { name, ...literal, ...attributes }), hint);
+
+/**
+ * A field that suggests the known tenants. A key that is limited to a tenant cannot change it.
+ * @param {string | undefined} value
+ * @param {Attributes} [attributes]
+ * @param {Content} [hint]
+ */
+export const tenantInput = (value, attributes, hint) => input("Tenant", "tenant",
+  { value, list: "tenants", readonly: !seesCluster(), ...attributes },
+  seesCluster() ? hint : undefined);
+
+/**
+ * A field that filters a list while the user types.
+ * @param {string} label
+ * @param {(lowercased: string) => void} search
+ */
+export function searchBox(label, search) {
+  const box = el("input",
+    { type: "search", name: "search", placeholder: label, "aria-label": label, ...literal });
+  box.addEventListener("input", () => search(box.value.trim().toLowerCase()));
+  return box;
 }
+
+/**
+ * Buttons of which one is pressed.
+ * @param {string} label
+ * @param {string[]} choices
+ * @param {string} chosen
+ * @param {(choice: string) => void} choose
+ */
+export function switcher(label, choices, chosen, choose) {
+  const buttons = choices.map((choice) => button(choice, () => {
+    mark(choice);
+    choose(choice);
+  }));
+  /** @param {string} choice */
+  function mark(choice) {
+    for (const one of buttons) one.setAttribute("aria-pressed", String(one.textContent === choice));
+  }
+  mark(chosen);
+  return el("div", { class: "switcher", role: "group", "aria-label": label }, buttons);
+}
+
+/** @param {string} [chosen] */
+export const qosSelect = (chosen = "1") => select("QoS", "qos",
+  [["0", "0: at most once"], ["1", "1: at least once"], ["2", "2: exactly once"]], chosen);
 
 /**
  * @param {string} label
@@ -116,8 +168,19 @@ export function form(layout, submit, ...content) {
   element.addEventListener("submit", (event) => {
     event.preventDefault();
     fill(errors);
-    const values = /** @type {Values} */ (Object.fromEntries(new FormData(element)));
-    runOnce(element, () => submit(values), (error) => fill(errors, errorNotice(error)));
+    runOnce(element, () => submit(valuesIn(element)), (error) => {
+      fill(errors, errorNotice(error));
+      errors.scrollIntoView({ block: "nearest" });
+    });
   });
   return element;
+}
+
+/**
+ * The values of the form that contains `element`.
+ * @param {Element} element
+ */
+export function valuesIn(element) {
+  const data = new FormData(element.closest("form") ?? undefined);
+  return /** @type {Values} */ (Object.fromEntries(data));
 }

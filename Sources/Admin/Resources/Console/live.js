@@ -4,6 +4,9 @@ import { fill } from "./dom.js";
 import { empty, errorNotice, stack } from "./widgets.js";
 
 const refreshMilliseconds = 2000;
+/** For requests that make every loop of the cluster work. */
+export const slowRefreshMilliseconds = 5000;
+const hiddenCheckMilliseconds = 250;
 
 /**
  * @param {number} milliseconds
@@ -18,8 +21,9 @@ export const pause = (milliseconds) => new Promise((done) => setTimeout(done, mi
  * @param {AbortSignal} signal
  * @param {() => Promise<Data>} load
  * @param {(data: Data) => Content} render
+ * @param {number} milliseconds the pause between two loads
  */
-export function live(signal, load, render) {
+export function live(signal, load, render, milliseconds = refreshMilliseconds) {
   const errors = stack();
   const view = stack(empty("Loading…"));
   let shown = "";
@@ -28,7 +32,7 @@ export function live(signal, load, render) {
     try {
       const data = await load();
       fill(errors);
-      const text = JSON.stringify(data);
+      const text = JSON.stringify([data]);
       if (signal.aborted || text === shown || isInUse(view)) return;
       shown = text;
       fill(view, render(data));
@@ -43,17 +47,27 @@ export function live(signal, load, render) {
   (async () => {
     while (!signal.aborted) {
       if (!document.hidden) await refresh();
-      await pause(refreshMilliseconds);
+      await pause(document.hidden ? hiddenCheckMilliseconds : milliseconds);
     }
   })();
   return stack(errors, view);
 }
 
 /**
+ * Shows content that has to be loaded once, or the error.
+ * @param {Promise<Content>} content
+ */
+export function loading(content) {
+  const view = stack(empty("Loading…"));
+  content.catch(errorNotice).then((loaded) => fill(view, loaded));
+  return view;
+}
+
+/**
  * A refresh would lose a click that has begun, or the text that the user is about to copy.
  * @param {Element} view
  */
-function isInUse(view) {
+export function isInUse(view) {
   if (view.matches(":active")) return true;
   const selection = getSelection();
   return selection !== null && !selection.isCollapsed && view.contains(selection.anchorNode);

@@ -1,9 +1,10 @@
 // The sign-in page.
 
-import { APIError, get, setKey } from "./api.js";
+import { APIError, get, hasStatus } from "./api.js";
 import { el } from "./dom.js";
 import { form, input, submitButton } from "./forms.js";
-import { card, muted, notice } from "./widgets.js";
+import { setKey } from "./key-store.js";
+import { card, codeBlock, disclosure, muted, notice, withCode } from "./widgets.js";
 
 export function brand() {
   const logo = el("img", { src: "console/icon.svg", alt: "", width: 30, height: 30 });
@@ -23,7 +24,9 @@ export function loginPage(signedIn, reason) {
     } catch (error) {
       setKey("");
       const isMalformed = !(error instanceof APIError);
-      if (isMalformed || error.status === 401) throw new Error("This API key is not valid.");
+      if (isMalformed || hasStatus(error, "unauthorized")) {
+        throw new Error("This API key is not valid. If it is new in a key file, reload the node.");
+      }
       throw error;
     }
   }
@@ -35,6 +38,10 @@ export function loginPage(signedIn, reason) {
     form("stack", signIn,
       input("API key", "key", { type: "password", required: true }),
       submitButton("Sign in")),
-    muted(["Create a key with ", el("code", {}, "apus apikey"), ". Its role decides what you can "
-      + "do here. The browser keeps it until you close this tab."])));
+    muted("The browser keeps the key until you sign out or close the console's last tab."),
+    disclosure("How do I get a key?",
+      el("p", {}, "An administrator can create one on the page API keys. Or run this on a node:"),
+      codeBlock("sudo apus ctl keys create NAME --role admin"),
+      el("p", {}, withCode("For the very first key, run `apus apikey FILE NAME` with the file of "
+        + "`admin.apiKeyFile`. Then reload the node, with `systemctl reload apus` or SIGHUP.")))));
 }

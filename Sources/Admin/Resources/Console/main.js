@@ -1,10 +1,11 @@
 // Starts the console, and switches between the sign-in page and the other pages.
 
 import { seesCluster, setCaller } from "./access.js";
-import { APIError, get, setKey } from "./api.js";
+import { get, hasStatus } from "./api.js";
 import { closeDialogs } from "./dialog.js";
 import { fill } from "./dom.js";
 import { errorText } from "./format.js";
+import { currentKey, keyOfOtherTab, setKey, shareKey, signOutOtherTabs } from "./key-store.js";
 import { loginPage } from "./login.js";
 import { loadNodes } from "./nodes.js";
 import { showShell } from "./shell.js";
@@ -21,13 +22,17 @@ async function signIn(caller) {
   /** @param {string} [reason] */
   function signOut(reason) {
     session.abort();
-    setKey("");
+    sessionStorage.clear();
     closeDialogs();
     showLogin(reason);
   }
   window.addEventListener(
     "keyrefused", () => signOut("Your API key is no longer valid."), { signal: session.signal });
-  showShell(root, caller, session.signal, () => signOut());
+  shareKey(session.signal, signOut);
+  showShell(root, caller, session.signal, () => {
+    signOutOtherTabs();
+    signOut();
+  });
 }
 
 /** @param {string} [reason] */
@@ -37,7 +42,16 @@ function showLogin(reason) {
   root.querySelector("input")?.focus();
 }
 
+/** @returns {Promise<Caller>} */
+async function identify() {
+  // A request without a key would be logged as refused, so the other tabs are asked first.
+  if (!currentKey()) setKey(await keyOfOtherTab());
+  return get("/whoami");
+}
+
 applyTheme();
-get("/whoami").then(signIn, (error) => {
-  showLogin(error instanceof APIError && error.status === 401 ? undefined : errorText(error));
+identify().then(signIn, (error) => {
+  const needsKey = hasStatus(error, "unauthorized");
+  if (needsKey) setKey("");
+  showLogin(needsKey ? undefined : errorText(error));
 });

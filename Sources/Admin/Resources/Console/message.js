@@ -1,23 +1,10 @@
-// Shows MQTT messages and their payloads.
+// Shows stored MQTT messages.
 
 import { el } from "./dom.js";
-import { bytes, dateTime } from "./format.js";
+import { bytes, dateTime, moment } from "./format.js";
+import { payloadPreview, PayloadView } from "./payload.js";
 import { pagedTable } from "./table.js";
-import { badge, facts, mono, muted } from "./widgets.js";
-
-const previewCharactersMax = 300;
-
-/**
- * The start of a payload, for a table.
- * @param {Payload} message
- * @returns {Content}
- */
-export function payloadPreview({ payload, payloadBase64 }) {
-  const text = payload ?? payloadBase64 ?? "";
-  const start = text.slice(0, previewCharactersMax)
-    + (text.length > previewCharactersMax ? "…" : "");
-  return [payloadBase64 !== undefined && [badge("plain", "base64"), " "], mono(start)];
-}
+import { facts, mono } from "./widgets.js";
 
 /**
  * @param {Message} message
@@ -37,19 +24,18 @@ export function messageDetails(message) {
       "Response topic": message.responseTopic && mono(message.responseTopic),
       "User properties": properties,
     }),
-    muted(message.payloadBase64 === undefined ? "Payload" : "Payload, in base64"),
-    el("pre", { class: "payload mono", tabindex: 0 }, message.payload ?? message.payloadBase64),
+    new PayloadView(message).element,
   ];
 }
 
 /** @type {Column<Message>[]} */
 const queueColumns = [
-  ["Published", (message) => dateTime(message.publishedAt), "nowrap"],
+  ["Published", (message) => moment(message.publishedAt), "nowrap"],
   ["Topic", (message) => mono(message.topic)],
   ["QoS", (message) => message.qos, "number"],
   ["Publisher", (message) => mono(message.publisher)],
   ["Size", (message) => bytes(message.payloadBytes), "number"],
-  ["Payload", payloadPreview],
+  ["Payload", payloadPreview, "long"],
 ];
 
 /**

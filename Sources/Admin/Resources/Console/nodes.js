@@ -1,8 +1,9 @@
 // How nodes are named and coloured on every page.
 
+import { seesCluster } from "./access.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
-import { plural } from "./format.js";
+import { compareNames, plural } from "./format.js";
 import { badge, notice } from "./widgets.js";
 
 /** The number of `series-` classes in theme.css. */
@@ -21,8 +22,9 @@ let knownNodes = [];
 export async function loadNodes() {
   /** @type {NodeList} */
   const list = await get("/cluster/nodes");
-  list.nodes.sort((left, right) =>
-    left.name.localeCompare(right.name, "en", { numeric: true }) || left.id - right.id);
+  // Front nodes come and go, so they are last, where they change no other node's colour.
+  list.nodes.sort((left, right) => Number(left.role === "front") - Number(right.role === "front")
+    || compareNames(left.name, right.name) || left.id - right.id);
   knownNodes = list.nodes;
   return list;
 }
@@ -40,14 +42,31 @@ export function nodeName(id) {
   return isShared ? `${name} (${String(id).slice(0, 4)}…)` : name;
 }
 
-/** @param {number[]} ids */
-export function unreachableNotice(ids) {
-  return ids.length > 0
-    && notice("warn", `This is incomplete: no response from ${ids.map(nodeName).join(", ")}.`);
+/**
+ * The name of the node that reported a record.
+ * @param {FromNode} record
+ */
+export const reporter = (record) => (knownNodes.some(({ id }) => id === record.node)
+  ? nodeName(record.node) : record.nodeName ?? nodeName(record.node));
+
+/** @returns {[id: string, name: string][]} */
+export const nodeChoices = () => knownNodes.map(({ id }) => [String(id), nodeName(id)]);
+
+/** @param {Gaps} gaps */
+export function gapNotice({ unreachableNodes = [], outdatedNodes = [] }) {
+  /** @param {number[]} ids */
+  const names = (ids) =>
+    (seesCluster() ? ids.map(nodeName).join(", ") : plural(ids.length, "node"));
+  const reasons = [
+    unreachableNodes.length > 0 && `no response from ${names(unreachableNodes)}`,
+    outdatedNodes.length > 0 && `an earlier release runs on ${names(outdatedNodes)}`,
+  ].filter(Boolean);
+  return reasons.length > 0 && notice("warn", `This is incomplete: ${reasons.join("; ")}.`);
 }
 
 /** @param {ClusterNode} node */
 export function nodeState(node) {
+  if (node.isJoining) return badge("info", "joining");
   if (node.isExcluded) return badge("bad", "excluded");
   if (node.state === "down") return badge("bad", "down");
   if (!node.isReachable) return badge("bad", "unreachable");
@@ -58,17 +77,25 @@ export function nodeState(node) {
 }
 
 /** @param {NodeList} list */
-export function clusterHealth({ nodes, toleratedFailures, brokenLinks }) {
+export function clusterHealth({ nodes: listed, toleratedFailures, brokenLinks }) {
+  const nodes = listed.filter((node) => !node.isJoining);
+  const storing = nodes.filter((node) => node.role !== "front");
+  const noun = storing.length < nodes.length ? "storing node" : "node";
   const missing = nodes.filter((node) => !node.isReachable).length;
-  let margin = `The cluster tolerates the failure of ${plural(toleratedFailures, "node")}.`;
-  if (toleratedFailures === 0) margin = "A further failure would make data unavailable.";
-  if (2 * missing >= nodes.length) margin = "This node has no majority.";
+  let margin = `The cluster tolerates the failure of ${plural(toleratedFailures, noun)}.`;
+  if (toleratedFailures === 0) margin = `The failure of a ${noun} can make data unavailable.`;
+  if (2 * storing.filter((node) => node.isReachable).length <= storing.length) {
+    margin = "This node has no majority.";
+  }
   if (brokenLinks.length > 0) {
     const links = brokenLinks.map(({ from, to }) => `from ${nodeName(from)} to ${nodeName(to)}`);
     return notice("bad", `Broken links: ${links.join(", ")}. ${margin}`);
   }
   if (missing > 0) {
     return notice("bad", `${missing} of ${nodes.length} nodes cannot be reached. ${margin}`);
+  }
+  if (nodes.every((node) => node.role === "store")) {
+    return notice("warn", `No node accepts clients, because all have the role store. ${margin}`);
   }
   if (nodes.length === 1) return notice("info", "This is a single node. Its data has no replica.");
   return notice(toleratedFailures > 0 ? "good" : "warn",

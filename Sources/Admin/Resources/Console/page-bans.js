@@ -1,14 +1,16 @@
 // The stored bans of a tenant and of the whole cluster.
 
-import { seesCluster } from "./access.js";
+import { splitLogin } from "./access.js";
 import { request } from "./api.js";
+import { tenantColumns, textColumn, wordColumn } from "./columns.js";
 import { openDialog } from "./dialog.js";
+import { el } from "./dom.js";
 import { dateTime } from "./format.js";
-import { button, checkbox, input, select } from "./forms.js";
+import { button, input, select, tenantInput } from "./forms.js";
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
-import { confirmChange } from "./toast.js";
-import { card, mono } from "./widgets.js";
+import { confirmChange, toast } from "./toast.js";
+import { card, facts, mono } from "./widgets.js";
 
 /** @type {[BanKind, string][]} */
 const kinds = [
@@ -25,33 +27,35 @@ const durations = [
 const kindOf = (ban) => kinds.find(([kind]) => ban[kind] !== undefined) ?? kinds[0];
 
 /** @param {PageContext} context */
-export function bansPage({ tenant, reload }) {
+export function bansPage({ tenant, listedTenant, reload }) {
   /** @param {Ban} ban */
   function liftButton(ban) {
-    const [kind] = kindOf(ban);
-    const ask = () => openDialog({ title: "Lift this ban?", action: "Lift" }, mono(ban[kind]),
+    const [kind, label] = kindOf(ban);
+    const ask = () => openDialog({ title: "Lift this ban?", action: "Lift" },
+      facts({ [label]: mono(ban[kind]), Tenant: ban.tenant ?? "all tenants" }),
       async () => {
         await request("DELETE", "/bans", { tenant: ban.tenant, [kind]: ban[kind] });
         confirmChange("The ban has been lifted.");
         reload();
       });
-    return button("Lift", ask, { role: "operator", subject: ban[kind] });
+    return button("Lift", ask, { role: "operator", needsCluster: ban.locked, subject: ban[kind] });
   }
 
   /** @type {Column<Ban>[]} */
   const columns = [
-    ["Kind", (ban) => kindOf(ban)[1], "nowrap"],
-    ["Banned", (ban) => mono(ban[kindOf(ban)[0]])],
-    ["Reason", (ban) => mono(ban.reason)],
-    ["Ends", (ban) => (ban.expiresAt === undefined ? "never" : dateTime(ban.expiresAt)), "nowrap"],
-    ["", liftButton, "number"],
+    textColumn("Banned", (ban) => ban[kindOf(ban)[0]]),
+    wordColumn("Kind", (ban) => kindOf(ban)[1]),
+    ...tenantColumns(),
+    textColumn("Reason", (ban) => ban.reason),
+    ["Ends", ({ expiresAt }) => (expiresAt === undefined ? "never" : dateTime(expiresAt)), "nowrap",
+      ({ expiresAt }) => expiresAt],
+    ["", liftButton, "actions"],
   ];
-  const add = button("Add ban", () => askForBan(tenant), { role: "operator" });
-  const none = "No ban is stored. Bans in a ban file are not listed.";
-  return [
-    card({ title: "In this tenant", actions: add }, pagedTable("/bans", { tenant }, columns, none)),
-    seesCluster() && card({ title: "In all tenants" }, pagedTable("/bans", {}, columns, none)),
-  ];
+  const add = button("Add ban", () => askForBan(tenant), { role: "operator", style: "primary" });
+  return card({ title: "Stored bans", actions: add },
+    pagedTable("/bans", { tenant: listedTenant }, columns, "No ban is stored."),
+    el("small", {}, `Bans ${listedTenant ? "for all tenants and those " : ""}in a ban file `,
+      "also apply, and are not listed."));
 }
 
 /**
@@ -61,15 +65,21 @@ export function bansPage({ tenant, reload }) {
 export function askForBan(tenant, client) {
   openDialog({ title: "Add a ban", action: "Ban", isDestructive: true }, [
     select("Kind", "kind", kinds),
-    input("Client ID, user, address or network", "value", { value: client, required: true }),
+    input("Client ID, user, address or network", "value", { value: client, required: true },
+      "A client ID or user must match exactly. For a prefix, write a “deny connect” rule."),
+    tenantInput(tenant, { placeholder: "All tenants" }, "Leave it empty to ban in all tenants."),
     select("Duration", "seconds", durations, "3600"),
     input("Reason", "reason"),
-    seesCluster() && checkbox("Apply to all tenants", "everywhere"),
-  ], async ({ kind, value, seconds, reason, everywhere }) => {
-    const response = await request("POST", "/bans", { tenant: everywhere ? undefined : tenant }, {
+  ], async (values) => {
+    const { kind, value, seconds, reason } = values;
+    const owner = (kind === "user" && splitLogin(value).tenant) || values.tenant;
+    const response = await request("POST", "/bans", { tenant: owner }, {
       [kind]: value, durationSeconds: Number(seconds) || undefined, reason: reason || undefined,
     });
-    confirmChange("The ban is in force.", response);
-    go("bans", { tenant });
+    confirmChange(`The ban is in force in ${owner ? `tenant ${owner}` : "all tenants"}.`, response);
+    if (value.includes("*") && !response.warnings) {
+      toast("warn", `Only the exact name ${value} is banned: a ban has no wildcards.`);
+    }
+    go("bans");
   });
 }

@@ -1,50 +1,106 @@
 // One session: its connection, subscriptions and queue.
 
-import { get, request, segment } from "./api.js";
+import { seesCluster } from "./access.js";
+import { getIfPresent, request, segment } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
 import { bytes, count, dateTime, duration, plural } from "./format.js";
-import { button, checkbox } from "./forms.js";
+import { button, input, qosSelect } from "./forms.js";
 import { live } from "./live.js";
-import { go, pageURL } from "./location.js";
+import { go } from "./location.js";
 import { queueTable } from "./message.js";
 import { nodeName } from "./nodes.js";
 import { askForBan } from "./page-bans.js";
-import { table } from "./table.js";
+import { subscriptionColumns } from "./page-subscriptions.js";
+import { SortedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { card, empty, facts, grid, mono, presence, row, stack } from "./widgets.js";
+import {
+  annotated, card, empty, facts, grid, linkButton, mono, notice, presence, row, stack,
+} from "./widgets.js";
 
 const neverExpires = 0xffffffff;
-
-/** @type {Column<Subscription>[]} */
-const subscriptionColumns = [
-  ["Filter", (subscription) => mono(subscription.filter)],
-  ["QoS", (subscription) => subscription.qos, "number"],
-  ["No local", (subscription) => (subscription.noLocal ? "yes" : "no")],
-  ["Retain as published", (subscription) => (subscription.retainAsPublished ? "yes" : "no")],
-];
 
 /** @param {PageContext} context */
 export function clientPage({ query: { client = "" }, tenant, signal }) {
   const path = `/sessions/${segment(client)}`;
-  const queue = stack(queueTable(`${path}/queue`, tenant));
-  const refresh = button("Refresh", () => fill(queue, queueTable(`${path}/queue`, tenant)));
-  /** @type {() => Promise<SessionDetail>} */
-  const load = () => get(path, { tenant });
-  return [
-    row(
-      el("a", { class: "button", href: pageURL("why", { tenant, client }) }, "Check a topic"),
-      el("a", { class: "button", href: pageURL("trace", { tenant, client }) }, "Trace"),
-      button("Disconnect", () => askToDisconnect(client, path, tenant),
-        { role: "operator", style: "danger" }),
-      button("Ban", () => askForBan(tenant, client), { role: "operator", style: "danger" })),
-    live(signal, load, (session) => [
+  const queue = stack();
+  const loadQueue = () => fill(queue, queueTable(`${path}/queue`, tenant));
+  const queueCard = card({ title: "Queue", actions: button("Refresh", loadQueue) }, queue);
+  const subscriptions = subscriptionTable(path, tenant);
+  const subscribe = button("Add subscription", () => askToSubscribe(path, tenant),
+    { role: "operator" });
+  /** @type {import("./forms.js").ButtonOptions} */
+  const danger = { role: "operator", style: "danger" };
+
+  /** @param {SessionDetail | undefined} session */
+  function render(session) {
+    const actions = row(
+      linkButton("why", { tenant, client }, "Diagnose"),
+      linkButton("trace", { tenant, client }, "Trace"),
+      linkButton("drops", { tenant, client }, "Drops"),
+      session?.online && button("Disconnect", () => askToDisconnect(session, path, tenant), danger),
+      session?.stored
+        && button("Delete session", () => askToDelete(session, path, tenant), danger),
+      button("Ban", () => askForBan(tenant, client), danger));
+    if (!session) {
+      return [actions, notice("info", mono(client), " is not connected, and has no session here.")];
+    }
+    if (!queue.hasChildNodes()) loadQueue();
+    return [
+      actions,
       grid("halves", sessionCard(session), connectionCard(session.connection)),
-      card({ title: "Subscriptions" },
-        table(subscriptionColumns, session.subscriptions, "The client has no subscription.")),
-    ]),
-    card({ title: "Queue", actions: refresh }, queue),
+      card({ title: "Subscriptions", actions: subscribe },
+        subscriptions.show(session.subscriptions)),
+      queueCard,
+    ];
+  }
+
+  return live(signal, () => getIfPresent(path, { tenant }), render);
+}
+
+/**
+ * @param {string} path
+ * @param {string} tenant
+ */
+function subscriptionTable(path, tenant) {
+  /** @param {string} filter */
+  const ask = (filter) => openDialog(
+    { title: "Remove this subscription?", action: "Remove", isDestructive: true },
+    [mono(filter), el("p", {}, "The client is not told, and no longer gets these messages.")],
+    async () => {
+      await request("DELETE", `${path}/subscriptions`, { tenant, filter });
+      confirmChange("The subscription has been removed.");
+    });
+  /** @type {Column<Subscription>[]} */
+  const columns = [
+    ...subscriptionColumns,
+    ["", ({ filter }) => button("Remove", () => ask(filter), { role: "operator", subject: filter }),
+      "actions"],
   ];
+  return new SortedTable(columns, "The client has no subscription.");
+}
+
+/**
+ * @param {string} path
+ * @param {string} tenant
+ */
+function askToSubscribe(path, tenant) {
+  openDialog({ title: "Add a subscription", action: "Add" },
+    [input("Topic filter", "filter", { required: true }), qosSelect()],
+    async ({ filter, qos }) => {
+      await request("POST", `${path}/subscriptions`, { tenant }, { filter, qos: Number(qos) });
+      confirmChange("The subscription has been added.");
+    });
+}
+
+/** @param {SessionDetail} session */
+function willOf({ hasWill, will }) {
+  if (!will) return hasWill ? "yes" : "no";
+  const options = [
+    `QoS ${will.qos}`, bytes(will.payloadBytes), will.retain && "retained",
+    will.delaySeconds > 0 && `after ${duration(will.delaySeconds)}`,
+  ];
+  return annotated(mono(will.topic), options.filter(Boolean).join(", "));
 }
 
 /** @param {SessionDetail} session */
@@ -56,7 +112,7 @@ function sessionCard(session) {
     User: mono(session.user),
     Kind: session.stored ? `persistent, ${lifetime}` : "clean",
     Queue: `${plural(session.queuedMessages, "message")}, ${bytes(session.queuedBytes)}`,
-    Will: session.hasWill ? "yes" : "no",
+    Will: willOf(session),
     Disconnected: session.disconnectedAt && dateTime(session.disconnectedAt),
     Expires: session.expiresAt && dateTime(session.expiresAt),
   }));
@@ -66,7 +122,7 @@ function sessionCard(session) {
 function connectionCard(connection) {
   return card({ title: "Connection" }, !connection ? empty("The client is offline.") : facts({
     Address: mono(connection.peer),
-    Node: nodeName(connection.node),
+    Node: seesCluster() ? nodeName(connection.node) : undefined,
     Listener: connection.listener,
     Since: dateTime(connection.connectedAt),
     Protocol: `MQTT ${connection.protocolVersion}${connection.webSocket ? " over WebSocket" : ""}`,
@@ -76,18 +132,32 @@ function connectionCard(connection) {
 }
 
 /**
- * @param {string} client
+ * @param {Session} session
  * @param {string} path
  * @param {string} tenant
  */
-function askToDisconnect(client, path, tenant) {
-  openDialog({ title: "Disconnect this client?", action: "Disconnect", isDestructive: true }, [
-    mono(client),
-    el("p", {}, "The client may connect again at once. Ban it to keep it out."),
-    checkbox("Also delete its session, subscriptions and queued messages", "discard"),
-  ], async ({ discard }) => {
-    await request("DELETE", path, { tenant, discard: Boolean(discard) });
-    confirmChange(discard ? "The session has been deleted." : "The client has been disconnected.");
-    go("clients", { tenant });
+function askToDisconnect({ clientID }, path, tenant) {
+  openDialog({ title: "Disconnect this client?", action: "Disconnect", isDestructive: true },
+    [mono(clientID), el("p", {}, "The client may connect again at once. Ban it to keep it out.")],
+    async () => {
+      await request("DELETE", path, { tenant });
+      confirmChange("The client has been disconnected.");
+    });
+}
+
+/**
+ * @param {Session} session
+ * @param {string} path
+ * @param {string} tenant
+ */
+function askToDelete({ clientID, online, subscriptionCount, queuedMessages }, path, tenant) {
+  openDialog({ title: "Delete this session?", action: "Delete", isDestructive: true }, [
+    mono(clientID),
+    el("p", {}, `This deletes ${plural(subscriptionCount, "subscription")} and `,
+      `${plural(queuedMessages, "queued message")}.`, online && " The client is disconnected."),
+  ], async () => {
+    await request("DELETE", path, { tenant, discard: true });
+    confirmChange("The session has been deleted.");
+    go("clients");
   });
 }

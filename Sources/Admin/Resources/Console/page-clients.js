@@ -1,33 +1,41 @@
-// Searches the sessions of a tenant.
+// Searches the sessions of one tenant or of all.
 
+import { seesCluster, splitLogin } from "./access.js";
+import {
+  clientColumn, numberColumn, statusColumn, tenantColumns, textColumn, timeColumn, wordColumn,
+} from "./columns.js";
 import { fill } from "./dom.js";
-import { bytes, count } from "./format.js";
 import { form, input, select, submitButton } from "./forms.js";
 import { rememberLocation } from "./location.js";
-import { nodeName } from "./nodes.js";
+import { nodeChoices, reporter } from "./nodes.js";
 import { pagedTable } from "./table.js";
-import { card, clientLink, mono, presence, stack } from "./widgets.js";
+import { card, stack } from "./widgets.js";
 
-/** @type {Column<Session>[]} */
-export const sessionColumns = [
-  ["Client ID", (session) => clientLink(session.clientID)],
-  ["Status", (session) => presence(session.online)],
-  ["User", (session) => mono(session.user)],
-  ["Session", (session) => (session.stored ? "persistent" : "clean")],
-  ["Node", (session) => nodeName(session.node), "nowrap"],
-  ["Subscriptions", (session) => count(session.subscriptionCount), "number"],
-  ["Queued", (session) => count(session.queuedMessages), "number"],
-  ["Queue size", (session) => bytes(session.queuedBytes), "number"],
+/** @returns {Column<Session>[]} */
+const columns = () => [
+  clientColumn,
+  statusColumn,
+  ...tenantColumns(),
+  textColumn("User", (session) => session.user || undefined),
+  textColumn("Address", (session) => session.connection?.peer),
+  timeColumn("Connected", (session) => session.connection?.connectedAt),
+  ...(seesCluster() ? [wordColumn("Node", reporter)] : []),
+  wordColumn("Session", (session) => (session.stored ? "persistent" : "clean")),
+  numberColumn("Subscriptions", (session) => session.subscriptionCount),
+  numberColumn("Queued", (session) => session.queuedMessages),
 ];
 
 /** @param {PageContext} context */
-export function clientsPage({ query, tenant }) {
+export function clientsPage({ query, listedTenant }) {
   const results = stack();
 
   /** @param {Values} values */
-  function search({ prefix, user, address, topic, online }) {
-    const conditions = { tenant, prefix, user, address, topic, online };
-    fill(results, pagedTable("/sessions", conditions, sessionColumns, "No client found."));
+  function search({ prefix, user = "", address, topic, online, node }) {
+    const conditions = { tenant: listedTenant, prefix, user, address, topic, online, node };
+    const { tenant = listedTenant, name } = splitLogin(user);
+    const scope = tenant ? { tenant, user: name } : { allTenants: true };
+    fill(results, pagedTable("/sessions", { ...conditions, ...scope, details: true }, columns(),
+      `No client found in ${tenant ? `tenant ${tenant}` : "any tenant"}.`));
     return conditions;
   }
 
@@ -40,6 +48,7 @@ export function clientsPage({ query, tenant }) {
       input("Receives topic", "topic", { value: query.topic }),
       select("Status", "online", [["", "any"], ["true", "online"], ["false", "offline"]],
         query.online),
+      seesCluster() && select("Node", "node", [["", "any"], ...nodeChoices()], query.node),
       submitButton("Search"))),
     card({}, results),
   ];

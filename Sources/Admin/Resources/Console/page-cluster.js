@@ -1,135 +1,143 @@
-// The nodes, the map of ranges, and the balancer.
+// All nodes with their resources, and one node with its history.
 
 import { get, request } from "./api.js";
 import { openDialog } from "./dialog.js";
-import { el } from "./dom.js";
-import { bytes, compact, count, dateTime, plural, words } from "./format.js";
+import { el, fill } from "./dom.js";
+import { bytes, count, duration } from "./format.js";
 import { button } from "./forms.js";
+import { HistoryCharts } from "./history-charts.js";
 import { live } from "./live.js";
-import { clusterHealth, dot, loadNodes, nodeName, nodeState, seriesClass } from "./nodes.js";
-import { table } from "./table.js";
+import { clusterHealth, dot, loadNodes, nodeName, nodeState } from "./nodes.js";
 import { confirmChange } from "./toast.js";
-import { badge, card, facts, grid, meter, mono, muted, row } from "./widgets.js";
+import { card, facts, grid, link, meter, mono, muted, notice, stack } from "./widgets.js";
 
-/** In operations per second. Without it, the busiest range of an idle cluster would look hot. */
-const fullShadeLoadMin = 100;
+/** A meter turns red from this fraction on. */
+const alarmingFraction = 0.9;
 
-const stores = {
-  dist: "Subscriptions", inbox: "Sessions and queues", retain: "Retained messages",
-  system: "Membership and configuration",
-};
+const roles = { full: "clients and data", front: "clients only", store: "data only" };
+
+/** @typedef {{list: NodeList, resources: Resources[], loops: LoopLoad[]}} Cluster */
+
+/** @returns {Promise<Cluster>} */
+async function loadCluster() {
+  const [list, { items }, { loops }] =
+    await Promise.all([loadNodes(), get("/cluster/resources"), get("/cluster/balancer")]);
+  return { list, resources: items, loops };
+}
 
 /** @param {PageContext} context */
 export function clusterPage({ signal }) {
-  /** @type {() => Promise<[NodeList, {ranges: KeyRange[]}, Balancer]>} */
-  const load = () => Promise.all([loadNodes(), get("/cluster/ranges"), get("/cluster/balancer")]);
-  return live(signal, load, ([list, { ranges }, balancer]) => [
-    clusterHealth(list),
-    grid("nodes", list.nodes.map((node, index) => nodeCard(node, index, balancer.loops))),
-    rangeMap(ranges, list.nodes),
-    balancerCard(balancer),
-  ]);
+  return [
+    live(signal, loadCluster, (cluster) => {
+      const { nodes } = cluster.list;
+      return [
+        clusterHealth(cluster.list), grid("nodes", nodes.map((node) => nodeCard(node, cluster))),
+      ];
+    }),
+  ];
+}
+
+/** @param {PageContext} context */
+export function nodePage({ query, signal }) {
+  const charts = new HistoryCharts(signal, query.node);
+  return [
+    live(signal, () => Promise.all([loadCluster(), charts.load()]), ([cluster]) => {
+      charts.draw();
+      const node = cluster.list.nodes.find(({ id }) => String(id) === query.node);
+      return node ? nodeCard(node, cluster) : notice("info", "The cluster has no such node.");
+    }),
+    charts.element,
+  ];
+}
+
+/**
+ * @param {string} text
+ * @param {number} used
+ * @param {number | undefined} capacity
+ */
+function usage(text, used, capacity) {
+  if (!capacity) return text;
+  return [text, meter(used / capacity, used / capacity < alarmingFraction ? "info" : "bad")];
+}
+
+/** @param {Resources} resources */
+function resourceFacts({ memoryUsedBytes: used, memoryLimitBytes: limit, ...others }) {
+  const { diskFreeBytes: free = 0, diskSizeBytes: size, uptimeSeconds } = others;
+  return {
+    Uptime: duration(uptimeSeconds),
+    Memory: usage(limit ? `${bytes(used)} of ${bytes(limit)}` : bytes(used), used, limit),
+    Disk: size ? usage(`${bytes(free)} free of ${bytes(size)}`, size - free, size) : undefined,
+  };
 }
 
 /**
  * @param {ClusterNode} node
- * @param {number} index
- * @param {LoopLoad[]} allLoops
+ * @param {Cluster} cluster
  */
-function nodeCard(node, index, allLoops) {
-  const loops = allLoops.filter((loop) => loop.node === node.id && node.isReachable);
-  const busiest = Math.max(...loops.map((loop) => loop.utilizationPercent));
-  const actions = [nodeState(node), drainButton(node)];
-  return card({ title: [dot(index), nodeName(node.id)], actions },
+function nodeCard(node, { list, resources, loops }) {
+  const { id, role } = node;
+  const isAlive = node.isReachable && node.state !== "down";
+  const own = resources.find((one) => one.node === id);
+  const loads = loops.filter((loop) => loop.node === id).map((loop) => loop.utilizationPercent);
+  const busiest = Math.max(...loads);
+  const title = [dot(list.nodes.indexOf(node)), link("node", { node: id }, nodeName(id))];
+  return card({ title, actions: nodeState(node) },
     facts({
-      ID: mono(String(node.id)),
-      Address: mono(node.address),
+      Role: [role, muted(` (${roles[role]})`)],
+      ID: mono(String(id)),
+      Address: node.address ? mono(node.address) : undefined,
       Version: node.version || undefined,
-      Clients: count(node.clients),
-      Ranges: `leads ${count(node.rangesLed)}, votes in ${count(node.rangesVoted)}`,
-      "Busiest loop": loops.length === 0 ? undefined
-        : [meter(busiest / 100, busiest < 80 ? "info" : "bad"), `${busiest} %`],
-    }));
+      Clients: isAlive && role !== "store"
+        ? link("clients", { node: id }, count(node.clients)) : "–",
+      Ranges: role === "front" ? undefined
+        : `leads ${count(node.rangesLed)}, votes in ${count(node.rangesVoted)}`,
+      ...(own && resourceFacts(own)),
+      "Busiest loop": isAlive && loads.length > 0 ? usage(`${busiest} %`, busiest, 100) : undefined,
+    }),
+    el("div", { class: "row compact" }, nodeButtons(node, list.nodes.length > 1)));
 }
 
-/** @param {ClusterNode} node */
-function drainButton(node) {
-  const name = nodeName(node.id);
-  const action = node.isDrained ? "Undrain" : "Drain";
-  const effect = node.isDrained
-    ? "The node will accept clients and lead ranges again."
-    : "The node will disconnect its clients, refuse new ones, and stop leading ranges.";
-  const ask = () => openDialog(
-    { title: `${action} ${name}?`, action, isDestructive: !node.isDrained },
-    el("p", {}, effect),
-    async () => {
-      await request(node.isDrained ? "DELETE" : "POST", `/cluster/nodes/${node.id}/drain`);
-      confirmChange(`Node ${name} is ${node.isDrained ? "no longer" : "being"} drained.`);
-    });
-  return button(action, ask, { role: "operator", subject: name });
-}
+/** @type {Record<string, {method: string, path: string, role: Role, effect: string}>} */
+const actions = {
+  Drain: {
+    method: "POST", path: "/drain", role: "operator",
+    effect: "disconnects its clients, refuses new ones, and stops leading ranges.",
+  },
+  Undrain: {
+    method: "DELETE", path: "/drain", role: "operator", effect: "returns to service.",
+  },
+  Remove: {
+    method: "POST", path: "/leave", role: "admin",
+    effect: "hands over its data and clients, leaves the cluster for good, and exits.",
+  },
+  Evict: {
+    method: "DELETE", path: "", role: "admin",
+    effect: "is removed for good. It can return only with an empty data folder.",
+  },
+};
 
 /**
- * @param {KeyRange[]} ranges
- * @param {ClusterNode[]} nodes
+ * @param {ClusterNode} node
+ * @param {boolean} hasPeers
  */
-function rangeMap(ranges, nodes) {
-  const highestLoad = Math.max(fullShadeLoadMin, ...ranges.map((range) => range.load ?? 0));
-
-  /** @param {KeyRange} range */
-  function voters(range) {
-    const label = `Voters: ${range.voters.map(nodeName).join(", ")}`;
-    return el("span", { role: "img", title: label, "aria-label": label },
-      nodes.map((node, index) => range.voters.includes(node.id) && dot(index)));
+function nodeButtons(node, hasPeers) {
+  const name = nodeName(node.id);
+  /** @param {string} action */
+  function actionButton(action) {
+    const { method, path, role, effect } = actions[action];
+    const ask = () => openDialog(
+      { title: `${action} ${name}?`, action, isDestructive: action !== "Undrain" },
+      el("p", {}, `The node ${effect}`),
+      async () => {
+        await request(method, `/cluster/nodes/${node.id}${path}`);
+        confirmChange(`Node ${name} ${effect}`);
+      });
+    return button(action, ask, { role, subject: name, style: role === "admin" ? "danger" : "" });
   }
-
-  /** @param {KeyRange} range */
-  function rangeTile(range) {
-    const leader = nodes.findIndex((node) => node.id === range.leader);
-    const isServing = leader >= 0 && range.hasMajority;
-    const tile = el("div", { class: `range ${isServing ? seriesClass(leader) : "bad"}` },
-      el("header", {}, el("strong", {}, range.id), voters(range)),
-      el("div", {}, isServing ? `Led by ${nodeName(range.leader)}` : "No leader"),
-      el("div", {}, `${compact(range.load)} ops/s · ${bytes(range.bytes)}`),
-      range.livingVoters < range.voters.length && badge(
-        range.hasMajority ? "warn" : "bad", `${range.livingVoters} of ${range.voters.length} up`));
-    tile.style.setProperty("--heat", `${8 + (32 * (range.load ?? 0)) / highestLoad}%`);
-    return tile;
-  }
-
-  const legend = muted("The colour is the leader's, the shade shows load, and dots are voters.");
-  return card({ title: "Ranges", actions: legend }, Object.entries(stores).map(([store, title]) => {
-    const own = ranges.filter((range) => range.store === store);
-    return el("div", {},
-      row(el("h3", {}, title), muted(plural(own.length, "range"))),
-      el("div", { class: "ranges" }, own.map(rangeTile)));
-  }));
-}
-
-/** @type {Column<BalancerDecision>[]} */
-const decisionColumns = [
-  ["Time", (decision) => dateTime(decision.decidedAt), "nowrap"],
-  ["Action", (decision) => words(decision.action)],
-  ["Range", (decision) => mono(decision.range)],
-  ["From", (decision) => `${nodeName(decision.node)}, loop ${decision.loop}`, "nowrap"],
-  ["To", ({ targetNode, targetLoop }) => [
-    targetNode !== undefined && nodeName(targetNode),
-    targetLoop !== undefined && `loop ${targetLoop}`,
-  ].filter(Boolean).join(", ") || "–", "nowrap"],
-  ["Reason", (decision) => words(decision.reason)],
-  ["Outcome", (decision) => words(decision.outcome)],
-];
-
-/** @param {Balancer} balancer */
-function balancerCard({ isPaused, decisions }) {
-  async function toggle() {
-    await request(isPaused ? "DELETE" : "POST", "/cluster/balancer/pause");
-    confirmChange(isPaused ? "The balancer has resumed." : "The balancer is paused.");
-  }
-  const actions = [
-    isPaused && badge("warn", "paused"),
-    button(isPaused ? "Resume" : "Pause", toggle, { role: "operator", subject: "the balancer" }),
+  const isLost = node.state === "down" || (node.state === "leaving" && !node.isReachable);
+  if (isLost) return actionButton("Evict");
+  return [
+    actionButton(node.isDrained ? "Undrain" : "Drain"),
+    hasPeers && node.state === "up" && node.isReachable && actionButton("Remove"),
   ];
-  return card({ title: "Balancer decisions", actions },
-    table(decisionColumns, [...decisions].reverse(), "No decision since this node started."));
 }

@@ -1,31 +1,39 @@
 // Shared groups, and the sessions with the longest queues.
 
 import { segment } from "./api.js";
-import { el, fill } from "./dom.js";
+import { clientColumn, numberColumn, statusColumn, textColumn } from "./columns.js";
+import { fill } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
 import { button } from "./forms.js";
-import { pageURL } from "./location.js";
 import { queueTable } from "./message.js";
-import { sessionColumns } from "./page-clients.js";
 import { pagedTable, readList, table } from "./table.js";
-import { badge, card, empty, errorNotice, mono, muted, row, stack } from "./widgets.js";
+import { badge, card, empty, errorNotice, link, mono, muted, row, stack } from "./widgets.js";
 
 /** The API does not sort by queue length, so the sessions are read in batches of this size. */
 const sessionsPerScan = 10000;
 const slowConsumersMax = 25;
 
+/** @type {Column<Session>[]} */
+const sessionColumns = [
+  clientColumn,
+  statusColumn,
+  textColumn("User", (session) => session.user),
+  numberColumn("Queued", (session) => session.queuedMessages),
+  numberColumn("Queue size", (session) => session.queuedBytes, bytes),
+];
+
 /** @param {PageContext} context */
 export function queuesPage({ tenant, reload }) {
   /** @type {Column<Group>[]} */
   const columns = [
-    ["Subscription", ({ name }) =>
-      el("a", { href: pageURL("group", { tenant, group: name }) }, mono(name))],
+    ["Subscription", ({ name }) => link("group", { tenant, group: name }, mono(name)), "long",
+      ({ name }) => name],
     ["Members online", ({ members, onlineMembers }) =>
       badge(onlineMembers > 0 ? "good" : "warn", `${count(onlineMembers)} of ${count(members)}`)],
     ["Order", (group) => (group.ordered ? "by topic" : "none")],
-    ["In flight", (group) => count(group.inFlight), "number"],
-    ["Backlog", (group) => count(group.queuedMessages), "number"],
-    ["Backlog size", (group) => bytes(group.queuedBytes), "number"],
+    numberColumn("In flight", (group) => group.inFlight),
+    numberColumn("Backlog", (group) => group.queuedMessages),
+    numberColumn("Backlog size", (group) => group.queuedBytes, bytes),
   ];
   return [
     card({ title: "Shared groups", actions: button("Refresh", reload) },

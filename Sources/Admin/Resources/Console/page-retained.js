@@ -3,71 +3,67 @@
 import { get, request, segment } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
-import { count, plural } from "./format.js";
+import { bytes, count } from "./format.js";
 import { button, form, input, submitButton } from "./forms.js";
-import { rememberLocation } from "./location.js";
+import { loading } from "./live.js";
+import { go } from "./location.js";
 import { messageDetails } from "./message.js";
 import { readList } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { topicTree } from "./topic-tree.js";
-import { card, empty, errorNotice, grid, mono, muted, notice, row, stack } from "./widgets.js";
-
-const topicsMax = 5000;
+import { TopicIndex, topicsMax } from "./topic-index.js";
+import { TopicTree } from "./topic-tree.js";
+import { card, empty, grid, mono, notice, row, stack } from "./widgets.js";
 
 /** @param {PageContext} context */
-export function retainedPage(context) {
-  const { query, tenant } = context;
-  const topics = stack(empty("Loading…"));
-  const details = stack(empty("Choose a topic to see its message."));
-  let chosen = "";
+export function retainedPage({ query: { filter }, tenant, reload }) {
+  const hint = empty("Choose a topic to see its message.");
+  const details = stack(hint);
 
   /** @param {string} topic */
-  async function choose(topic) {
-    chosen = topic;
-    const content = await messageView(topic, context).catch(errorNotice);
-    if (chosen === topic) fill(details, content);
-  }
+  const messageView = async (topic) => [
+    messageDetails(await get(`/retained/${segment(topic)}`, { tenant })),
+    row(deleteRetainedButton(tenant, topic, reload)),
+  ];
 
-  /** @param {Values} values */
-  async function search({ filter }) {
-    const { items, cursor } = await readList("/retained", { tenant, filter }, topicsMax);
-    fill(topics,
-      cursor === undefined ? items.length > 0 && muted(plural(items.length, "topic")) : notice(
+  /** @param {ListPage<RetainedTopic>} list */
+  function topics({ items, cursor }) {
+    if (items.length === 0 && cursor === undefined) return empty("No retained message found.");
+    const index = new TopicIndex();
+    index.addRetained(items);
+    const tree = new TopicTree(index,
+      ({ history: [last] }) => el("small", { class: "figure" }, last && bytes(last.payloadBytes)),
+      (level) => fill(details, level.isRetained ? loading(messageView(level.topic)) : hint));
+    tree.draw();
+    return [
+      cursor !== undefined && notice(
         "info", `These are the first ${count(items.length)} topics. Use a filter to see others.`),
-      items.length > 0 ? topicTree(items, choose) : empty("No retained message found."));
+      tree.element,
+    ];
   }
 
-  /** @param {Values} values */
-  function submit(values) {
-    rememberLocation("retained", { tenant, filter: values.filter });
-    return search(values);
-  }
-
-  search(query).catch((error) => fill(topics, errorNotice(error)));
+  const list = readList("/retained", { tenant, filter, payloads: true }, topicsMax);
   return [
-    card({}, form("row", submit,
-      input("Topic filter", "filter", { value: query.filter, placeholder: "plant/+/status" }),
+    card({}, form("row", (values) => go("retained", { tenant, ...values }),
+      input("Topic filter", "filter", { value: filter, placeholder: "plant/+/status" }),
       submitButton("Search"))),
-    grid("halves", card({ title: "Topics" }, topics), card({ title: "Message" }, details)),
+    grid("wide-narrow",
+      card({ title: "Topics" }, loading(list.then(topics))), card({ title: "Message" }, details)),
   ];
 }
 
 /**
+ * @param {string} tenant
  * @param {string} topic
- * @param {PageContext} context
+ * @param {() => void} onDeleted
  */
-async function messageView(topic, { tenant, reload }) {
-  const path = `/retained/${segment(topic)}`;
+export function deleteRetainedButton(tenant, topic, onDeleted) {
   const ask = () => openDialog(
     { title: "Delete this retained message?", action: "Delete", isDestructive: true },
     [mono(topic), el("p", {}, "New subscribers will no longer receive it.")],
     async () => {
-      await request("DELETE", path, { tenant });
+      await request("DELETE", `/retained/${segment(topic)}`, { tenant });
       confirmChange("The retained message has been deleted.");
-      reload();
+      onDeleted();
     });
-  return [
-    messageDetails(await get(path, { tenant })),
-    row(button("Delete", ask, { role: "operator", style: "danger" })),
-  ];
+  return button("Delete retained", ask, { role: "operator", style: "danger" });
 }

@@ -1,26 +1,19 @@
-// The sinks and sources of a tenant, and one of them with its partitions and dead letters.
+// The sinks and sources, and one of them with its partitions and dead letters.
 
-import { seesCluster } from "./access.js";
 import { get, request, segment } from "./api.js";
+import { tenantColumns } from "./columns.js";
+import { askForDefinition } from "./connector-editor.js";
 import { openDialog } from "./dialog.js";
-import { el } from "./dom.js";
 import { count, dateTime, duration, plural } from "./format.js";
-import { button, checkbox, field, input } from "./forms.js";
+import { button, checkbox } from "./forms.js";
 import { live } from "./live.js";
-import { pageURL } from "./location.js";
+import { payloadPreview } from "./payload.js";
 import { pagedTable, table } from "./table.js";
-import { confirmChange } from "./toast.js";
-import { badge, card, facts, mono, notice, row } from "./widgets.js";
-
-/** @typedef {"sink" | "source"} ConnectorRole */
+import { confirmChange, toast } from "./toast.js";
+import { badge, card, facts, link, mono, notice, row } from "./widgets.js";
 
 /** @type {Record<string, Tone>} */
 const tones = { running: "good", retrying: "warn", blocked: "bad", unknown: "bad" };
-
-const examples = {
-  sink: { topics: ["devices/#"], http: { url: "" } },
-  source: { topics: ["commands/#"], mqtt: { address: "" } },
-};
 
 /** @type {Column<ConnectorProgress>[]} */
 const progressColumns = [
@@ -35,7 +28,7 @@ const letterColumns = [
   ["Published", (letter) => dateTime(letter.publishedAt), "nowrap"],
   ["Topic", (letter) => mono(letter.topic)],
   ["Reason", (letter) => mono(letter.reason)],
-  ["Payload", (letter) => mono(letter.payload?.slice(0, 200))],
+  ["Payload", payloadPreview, "long"],
 ];
 
 /**
@@ -49,7 +42,7 @@ const pathOf = (role, name) => `/${role}s/${segment(name)}`;
  * @param {Role} role
  * @param {string} [subject]
  */
-const needs = (role, subject) => ({ role, subject, disabled: !seesCluster() });
+const needs = (role, subject) => ({ role, subject, needsCluster: true });
 
 /** @param {PageContext} context */
 export const sinksPage = (context) =>
@@ -61,23 +54,26 @@ export const sinksPage = (context) =>
  * @param {PageContext} context
  */
 function listCard(title, role, context) {
-  const { tenant, signal } = context;
+  const { listedTenant, signal } = context;
   /** @type {Column<ConnectorStatus>[]} */
   const columns = [
-    ["Name", ({ name }) => el("a", { href: pageURL("sink", { tenant, role, name }) }, name)],
-    ["System", (one) => mono(`${one.kind} ${one.summary}`)],
+    ["Name", ({ tenant, name }) => link("sink", { tenant, role, name }, name)],
+    ...tenantColumns(),
+    ["System", (one) => mono(`${one.kind} ${one.summary}`), "long"],
     ...progressColumns,
     ["Dead letters", (one) => count(one.deadLetters), "number"],
-    ["", (one) => actions(role, one, context), "number"],
+    ["", (one) => actions(role, one, context), "actions"],
   ];
   /** @param {ListPage<ConnectorStatus>} list */
   const render = ({ items }) => [
     items.filter((one) => one.state in tones && one.state !== "running").map((one) =>
       notice(tones[one.state], `${one.name} is ${one.state}: ${one.lastError}`)),
-    table(columns, items, `This tenant has no ${role}.`),
+    table(columns, items, `There is no ${role}.`),
   ];
-  const add = button(`Add ${role}`, () => askForDefinition(role, context), needs("admin"));
-  return card({ title, actions: add }, live(signal, () => get(`/${role}s`, { tenant }), render));
+  const add = button(`Add ${role}`, () => askForDefinition(role, context),
+    { ...needs("admin"), style: "primary" });
+  const load = () => get(`/${role}s`, { tenant: listedTenant });
+  return card({ title, actions: add }, live(signal, load, render));
 }
 
 /**
@@ -100,30 +96,11 @@ function actions(role, status, context) {
       confirmChange(`The ${role} has been deleted.`);
       context.reload();
     });
-  return row(
+  return [
     button(paused ? "Resume" : "Pause", toggle, needs("operator", name)),
     button("Edit", () => askForDefinition(role, context, status), needs("admin", name)),
-    button("Delete", remove, needs("admin", name)));
-}
-
-/**
- * @param {ConnectorRole} role
- * @param {PageContext} context
- * @param {ConnectorStatus} [old]
- */
-function askForDefinition(role, { tenant, reload }, old) {
-  const text = JSON.stringify(old?.definition ?? examples[role], null, 2);
-  /** @type {Values} */
-  const condition = old ? { "If-Match": `"${old.revision}"` } : { "If-None-Match": "*" };
-  openDialog({ title: old ? `Edit ${old.name}` : `Add a ${role}`, action: "Save" }, [
-    !old && input("Name", "name", { required: true }),
-    field("Definition", el("textarea", { name: "definition", rows: 12, class: "mono" }, text)),
-  ], async ({ name, definition }) => {
-    const body = { tenant, ...JSON.parse(definition) };
-    await request("PUT", pathOf(role, old?.name ?? name), {}, body, condition);
-    confirmChange(`The ${role} is in force.`);
-    reload();
-  });
+    button("Delete", remove, { ...needs("admin", name), style: "danger" }),
+  ];
 }
 
 /** @param {PageContext} context */
@@ -136,7 +113,7 @@ export function sinkPage({ query, tenant, signal, reload }) {
     ["Partition", (one) => count(one.partition), "number"],
     ["Owner", (one) => mono(one.owner)],
     ...progressColumns,
-    ["Last error", (one) => mono(one.lastError)],
+    ["Last error", (one) => mono(one.lastError), "long"],
   ];
   /** @param {ConnectorStatus} status */
   const render = (status) => card({ title: status.name },
@@ -145,8 +122,9 @@ export function sinkPage({ query, tenant, signal, reload }) {
     }),
     table(columns, status.partitions, ""));
   async function replay() {
-    const { replayed } = await request("POST", `${letters}/replay`);
+    const { replayed, remaining } = await request("POST", `${letters}/replay`);
     confirmChange(`${plural(replayed, "dead letter")} queued again.`);
+    if (remaining > 0) toast("warn", `${count(remaining)} remain. Choose Replay again.`);
     reload();
   }
   const purge = () => openDialog(

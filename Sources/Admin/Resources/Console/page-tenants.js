@@ -1,82 +1,94 @@
-// The list of stored tenants, and the settings of one tenant.
+// The list of tenants.
 
-import { seesCluster } from "./access.js";
-import { get, request, segment } from "./api.js";
+import { currentTenant, selectTenant } from "./access.js";
+import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { openDialog } from "./dialog.js";
-import { el, fill } from "./dom.js";
-import { count } from "./format.js";
-import { button, input } from "./forms.js";
-import { go, pageURL } from "./location.js";
-import { pagedTable, table } from "./table.js";
+import { el } from "./dom.js";
+import { count, plural } from "./format.js";
+import { button, form, input, submitButton } from "./forms.js";
+import { go } from "./location.js";
+import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { badge, card, empty, errorNotice, mono, stack } from "./widgets.js";
+import { badge, card, link, mono } from "./widgets.js";
 
-/** @type {Column<Tenant>[]} */
-const tenantColumns = [
-  ["Name", ({ name }) => el("a", { href: pageURL("tenant", { tenant: name }) }, mono(name))],
-  ["Own rules", (tenant) => (tenant.hasRules ? "yes" : "no")],
-  ["Stored settings", (tenant) => count(Object.keys(tenant.settings).length), "number"],
-  ["Users", (tenant) => count(tenant.users), "number"],
-  ["Bans", (tenant) => count(tenant.bans), "number"],
-  ["API keys", (tenant) => count(tenant.keys), "number"],
-];
+/** @type {Record<Tenant["source"], [Tone, string]>} */
+const sources = {
+  store: ["good", "stored"], file: ["info", "configuration file"], builtIn: ["plain", "built in"],
+  implicit: ["warn", "never created"],
+};
 
-export function tenantsPage() {
-  const ask = () => openDialog({ title: "Add a tenant", action: "Add" },
-    input("Name", "name", { required: true }),
-    async ({ name }) => {
-      // PATCH keeps the settings of a tenant that exists already.
-      const response = await request("PATCH", `/tenants/${segment(name)}`, {}, { settings: {} });
-      confirmChange("The tenant has been stored.", response);
-      go("tenant", { tenant: name });
-    });
-  return card({ title: "Stored tenants", actions: button("Add tenant", ask, { role: "admin" }) },
-    pagedTable("/tenants", {}, tenantColumns,
-      "No tenant is stored. Clients without a tenant belong to the tenant 'default'."));
-}
+/**
+ * @param {string} title
+ * @param {string} page the page that lists what is counted
+ * @param {(tenant: Tenant) => number | undefined} read
+ * @returns {Column<Tenant>}
+ */
+const countColumn = (title, page, read) =>
+  [title, (tenant) => link(page, { tenant: tenant.name }, count(read(tenant))), "number", read];
+
+/** @param {Tenant} tenant */
+const hasRecords = ({ users, bans, keys, hasRules }) => hasRules || users + bans + keys > 0;
 
 /** @param {PageContext} context */
-export function tenantPage({ tenant }) {
-  const path = `/tenants/${segment(tenant)}`;
-  const view = stack(empty("Loading…"));
+export function tenantsPage({ query: { search = "" }, reload }) {
+  /** @type {Column<Tenant>[]} */
+  const columns = [
+    ["Name", ({ name }) => link("tenant", { tenant: name }, mono(name)), undefined,
+      ({ name }) => name],
+    ["Origin", ({ source }) => badge(...sources[source]), undefined, ({ source }) => source],
+    countColumn("Connections", "clients", (tenant) => tenant.connections),
+    countColumn("Users", "users", (tenant) => tenant.users),
+    countColumn("Bans", "bans", (tenant) => tenant.bans),
+    countColumn("API keys", "keys", (tenant) => tenant.keys),
+    countColumn("Own settings", "tenant",
+      ({ settings, fileSettings }) => Object.keys({ ...fileSettings, ...settings }).length),
+    ["Own rules", ({ name, hasRules }) => link("rules", { tenant: name }, hasRules ? "yes" : "no")],
+    ["", (tenant) => (tenant.source === "store" || hasRecords(tenant)) && button(
+      "Delete", () => askToDelete(tenant, reload),
+      { role: "admin", style: "danger", subject: tenant.name }), "actions"],
+  ];
+  const add = button("Add tenant", askForTenant, { role: "admin", style: "primary" });
+  return [
+    card({}, form("row", (values) => go("tenants", values),
+      input("Name contains", "search", { value: search }), submitButton("Search"))),
+    card({ title: "Tenants", actions: add },
+      pagedTable("/tenants", {}, columns, "No tenant found.",
+        (tenant) => (tenant.name.includes(search) ? [tenant] : [])),
+      el("small", {}, "A tenant that was never created exists only because a user or a client "
+        + "names it, perhaps by a typing error.")),
+  ];
+}
 
-  /** @param {object} patch */
-  async function change(patch) {
-    confirmChange("The setting has been changed.", await request("PATCH", path, {}, patch));
-    await show();
-  }
-
-  async function show() {
-    /** @type {Tenant} */
-    const { settings, effectiveSettings = {} } = await get(path);
-    const mayChange = { role: /** @type {Role} */ ("admin"), disabled: !seesCluster() };
-    /** @type {Column<string>[]} */
-    const columns = [
-      ["Setting", (name) => [name, " ", name in settings && badge("info", "stored")]],
-      ["Value", (name) => mono(String(effectiveSettings[name]))],
-      ["", (name) => [
-        name in settings
-          && button("Reset", () => change({ reset: [name] }), { ...mayChange, subject: name }),
-        " ",
-        button("Change", () => askForValue(name, effectiveSettings[name], change),
-          { ...mayChange, subject: name }),
-      ], "number"],
-    ];
-    fill(view, table(columns, Object.keys(effectiveSettings), "The tenant has no settings."));
-  }
-
-  show().catch((error) => fill(view, errorNotice(error)));
-  return card({}, view);
+function askForTenant() {
+  openDialog({ title: "Add a tenant", action: "Add" },
+    input("Name", "name", { required: true }, "Up to 64 letters, digits, “-”, “_” and “.”."),
+    async ({ name }) => {
+      const response = await request("PUT", `/tenants/${segment(name)}`, {}, { settings: {} },
+        ifUnchanged(undefined)).catch((error) => {
+        const exists = hasStatus(error, "preconditionFailed");
+        throw exists ? new Error(`the tenant '${name}' exists already`) : error;
+      });
+      confirmChange("The tenant has been added.", response);
+      go("tenant", { tenant: name });
+    });
 }
 
 /**
- * @param {string} name
- * @param {unknown} current
- * @param {(patch: object) => Promise<void>} change
+ * @param {Tenant} tenant
+ * @param {() => void} reload
  */
-function askForValue(name, current, change) {
-  // The API reads text as the configuration file does, including units and `unlimited`.
-  openDialog({ title: `Change ${name}`, action: "Save" },
-    input("Value", "value", { value: String(current), required: true }),
-    ({ value }) => change({ settings: { [name]: value.trim() } }));
+function askToDelete(tenant, reload) {
+  const { name, users, bans, keys, hasRules } = tenant;
+  openDialog({ title: `Delete the tenant ${name}?`, action: "Delete", isDestructive: true }, [
+    el("p", {}, `This deletes its stored settings, ${hasRules ? "its rules, " : ""}`,
+      `${plural(users, "user")}, ${plural(bans, "ban")} and ${plural(keys, "API key")}. `,
+      "Its sessions and retained messages stay, and it is listed as long as it has any."),
+    input("Type the tenant's name to confirm", "confirmation", { required: true }),
+  ], async ({ confirmation }) => {
+    if (confirmation !== name) throw new Error(`type '${name}' to delete this tenant`);
+    await request("DELETE", `/tenants/${segment(name)}`, { purge: hasRecords(tenant) });
+    if (currentTenant() === name) selectTenant("default");
+    confirmChange("The tenant has been deleted.");
+    reload();
+  });
 }

@@ -4,8 +4,8 @@ import { hasRole } from "./access.js";
 import { el } from "./dom.js";
 import { preciseTime } from "./format.js";
 import { checkbox, form, input, select, submitButton } from "./forms.js";
-import { payloadPreview } from "./message.js";
-import { nodeName } from "./nodes.js";
+import { reporter } from "./nodes.js";
+import { payloadPreview } from "./payload.js";
 import { TraceView } from "./trace-view.js";
 import { badge, card, clientLink, mono } from "./widgets.js";
 
@@ -17,14 +17,14 @@ const directions = {
 /** @type {Column<TraceRecord>[]} */
 const columns = [
   ["Time", (record) => preciseTime(record.time), "nowrap"],
-  ["Node", (record) => nodeName(record.node), "nowrap"],
+  ["Node", (record) => reporter(record), "nowrap"],
   ["Direction", (record) => badge(...directions[record.direction])],
   ["Packet", (record) => record.type, "nowrap"],
   ["Client ID", ({ clientID, peer }) =>
     el("span", { title: peer }, clientID && clientLink(clientID))],
   ["Topic", (record) => mono(record.topic)],
   ["Details", (record) => mono(record.detail)],
-  ["Payload", payloadPreview],
+  ["Payload", payloadPreview, "long"],
 ];
 
 /** @param {PageContext} context */

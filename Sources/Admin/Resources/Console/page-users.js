@@ -1,70 +1,88 @@
-// The stored MQTT users of a tenant.
+// The stored MQTT users.
 
-import { APIError, request, segment } from "./api.js";
+import { loginOf, splitLogin } from "./access.js";
+import { hasStatus, ifUnchanged, request, segment } from "./api.js";
+import { tenantColumns, textColumn, wordColumn } from "./columns.js";
 import { openDialog } from "./dialog.js";
-import { el } from "./dom.js";
-import { button, form, input, submitButton } from "./forms.js";
+import { el, fill } from "./dom.js";
+import { button, form, input, submitButton, tenantInput, valuesIn } from "./forms.js";
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { card, mono } from "./widgets.js";
+import { card, facts, linkButton, mono, stack } from "./widgets.js";
 
-const preconditionFailed = 412;
+const disconnection = "Clients that are logged in as this user will be disconnected.";
 
 const passwordField = () =>
   input("Password", "password", { type: "password", autocomplete: "new-password", required: true });
 
 /** @param {PageContext} context */
 export function usersPage(context) {
-  const { query: { prefix }, tenant } = context;
+  const { query: { prefix = "" }, listedTenant } = context;
   /** @type {Column<User>[]} */
   const columns = [
-    ["Name", (user) => mono(user.name)],
-    ["Password hash", (user) => user.algorithm],
+    textColumn("Name", (user) => user.name),
+    ...tenantColumns(),
+    textColumn("Logs in as", loginOf),
+    wordColumn("Password hash", (user) => user.algorithm),
     ["", (user) => [
+      linkButton("rules", { tenant: user.tenant, user: user.name }, "Access"),
       button("Change password", () => askForPassword(user, context),
-        { role: "admin", subject: user.name }),
-      " ",
+        { role: "admin", subject: loginOf(user) }),
       button("Delete", () => askToDelete(user, context),
-        { role: "admin", style: "danger", subject: user.name }),
-    ], "number"],
+        { role: "admin", style: "danger", subject: loginOf(user) }),
+    ], "actions"],
   ];
-  const add = button("Add user", () => askForUser(context), { role: "admin" });
+  const { tenant = listedTenant, name } = splitLogin(prefix);
+  const conditions = tenant ? { tenant, prefix: name } : { allTenants: true };
+  const add = button("Add user", () => askForUser(context), { role: "admin", style: "primary" });
   return [
-    card({}, form("row", (values) => go("users", { tenant, ...values }),
+    card({}, form("row", (values) => go("users", { tenant: listedTenant, ...values }),
       input("Name starts with", "prefix", { value: prefix }), submitButton("Search"))),
-    card({ title: "Stored users", actions: add }, pagedTable("/users", { tenant, prefix }, columns,
-      "No stored user found. Users in a password file are not listed.")),
+    card({ title: "Stored users", actions: add }, pagedTable("/users", conditions, columns,
+      "No stored user found. Users in a password file are not listed.",
+      // The API searches for a prefix only within one tenant.
+      (user) => (user.name.startsWith(name) ? [user] : []))),
   ];
 }
 
 /** @param {PageContext} context */
-function askForUser({ tenant, reload }) {
-  openDialog({ title: "Add a user", action: "Add" },
-    [input("Name", "name", { required: true }), passwordField()],
-    async ({ name, password }) => {
-      const response = await request(
-        "PUT", `/users/${segment(name)}`, { tenant }, { password }, { "If-None-Match": "*" },
-      ).catch((error) => {
-        const exists = error instanceof APIError && error.status === preconditionFailed;
-        throw exists ? new Error(`the user '${name}' exists already`) : error;
-      });
-      confirmChange("The user has been added.", response);
-      reload();
+function askForUser(context) {
+  /** @param {Values} values */
+  const userOf = (values) => ({ tenant: values.tenant, ...splitLogin(values.name) });
+  const outcome = el("small", { role: "status" });
+  const fields = stack(input("Name", "name", { required: true }), passwordField(),
+    tenantInput(context.tenant, { required: true }), outcome);
+  fields.addEventListener("input", () => {
+    const user = userOf(valuesIn(fields));
+    fill(outcome, user.name
+      && ["A user of the tenant ", mono(user.tenant), ", who logs in as ", mono(loginOf(user))]);
+  });
+  openDialog({ title: "Add a user", action: "Add" }, fields, async (values) => {
+    const { tenant, name } = userOf(values);
+    if (name === "") throw new Error("the name after the slash is missing");
+    const response = await request("PUT", `/users/${segment(name)}`, { tenant },
+      { password: values.password }, ifUnchanged(undefined)).catch((error) => {
+      const exists = hasStatus(error, "preconditionFailed");
+      throw exists ? new Error(`the user '${name}' exists already in tenant '${tenant}'`) : error;
     });
+    confirmChange(`The user has been added to tenant ${tenant}.`, response);
+    go("users", { tenant: context.listedTenant && tenant });
+  });
 }
 
 /**
  * @param {User} user
  * @param {PageContext} context
  */
-function askForPassword({ name, algorithm: current, revision }, { tenant, reload }) {
+function askForPassword({ tenant, name, algorithm: current, revision }, { reload }) {
   // With any other hash, a user who logs in with SCRAM could no longer do so.
   const algorithm = current === "scram" ? current : undefined;
-  openDialog({ title: "Change the password", action: "Save" }, [mono(name), passwordField()],
+  openDialog({ title: "Change the password", action: "Save" },
+    [facts({ User: mono(name), Tenant: tenant }), passwordField(), el("p", {}, disconnection)],
     async ({ password }) => {
       const response = await request("PUT", `/users/${segment(name)}`, { tenant },
-        { password, algorithm }, { "If-Match": `"${revision}"` });
+        { password, algorithm }, ifUnchanged(revision));
       confirmChange("The password has been changed.", response);
       reload();
     });
@@ -74,9 +92,9 @@ function askForPassword({ name, algorithm: current, revision }, { tenant, reload
  * @param {User} user
  * @param {PageContext} context
  */
-function askToDelete({ name }, { tenant, reload }) {
+function askToDelete({ tenant, name }, { reload }) {
   openDialog({ title: "Delete this user?", action: "Delete", isDestructive: true },
-    [mono(name), el("p", {}, "Clients that are logged in as this user will be disconnected.")],
+    [facts({ User: mono(name), Tenant: tenant }), el("p", {}, disconnection)],
     async () => {
       await request("DELETE", `/users/${segment(name)}`, { tenant });
       confirmChange("The user has been deleted.");

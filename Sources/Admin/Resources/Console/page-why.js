@@ -1,13 +1,14 @@
-// Explains whether a client receives the messages of a topic.
+// Explains whether a client can connect, and whether it receives the messages of a topic.
 
 import { get } from "./api.js";
 import { el, fill } from "./dom.js";
-import { count, dateTime, words } from "./format.js";
-import { form, input, submitButton } from "./forms.js";
+import { form, input, qosSelect, submitButton } from "./forms.js";
+import { loading } from "./live.js";
 import { rememberLocation } from "./location.js";
-import { nodeName, unreachableNotice } from "./nodes.js";
+import { gapNotice } from "./nodes.js";
+import { dropColumns, refusalColumns } from "./page-incidents.js";
 import { table } from "./table.js";
-import { badge, card, empty, errorNotice, mono, notice, stack } from "./widgets.js";
+import { annotated, badge, card, empty, grid, notice, row, stack } from "./widgets.js";
 
 /** @type {Record<Explanation["verdict"], [Tone, string]>} */
 const verdicts = {
@@ -15,6 +16,11 @@ const verdicts = {
   queued: ["info", "Queued for later"],
   possible: ["warn", "Possibly delivered"],
   notDelivered: ["bad", "Not delivered"],
+  connected: ["good", "Connected"],
+  notConnected: ["info", "Not connected"],
+  refused: ["bad", "Login refused"],
+  banned: ["bad", "Banned"],
+  unknown: ["warn", "Unknown"],
 };
 
 /** @type {Record<Finding["effect"], [Tone, string]>} */
@@ -25,50 +31,54 @@ const effects = {
   prevents: ["bad", "prevents"],
 };
 
-/** @type {Column<RecentDrop>[]} */
-const dropColumns = [
-  ["Last", (drop) => dateTime(drop.lastAt), "nowrap"],
-  ["Reason", (drop) => badge("bad", words(drop.reason))],
-  ["Messages", (drop) => count(drop.count), "number"],
-  ["Topic", (drop) => mono(drop.topic)],
-  ["Node", (drop) => nodeName(drop.node), "nowrap"],
-  ["What happened", (drop) => drop.text],
+/** @type {Column<Finding>[]} */
+const findingColumns = [
+  ["Effect", (finding) => badge(...effects[finding.effect])],
+  ["Finding", (finding) => finding.text, "long wide"],
 ];
 
 /** @param {PageContext} context */
 export function whyPage({ query, tenant }) {
-  const result = stack(card({}, empty("Enter the client that misses messages, and their topic.")));
+  const result = stack(card({}, empty(
+    "Enter a client ID to see why it cannot connect. Add a topic to see why it misses messages.")));
 
   /** @param {Values} values */
-  async function explain({ client, topic }) {
-    rememberLocation("why", { tenant, client, topic });
-    fill(result, await get("/why", { tenant, client, topic }).then(explanation, errorNotice));
+  function explain({ client, topic, qos, size, publisher, user, address }) {
+    const message = topic ? { topic, qos, size, publisher } : {};
+    const question = { tenant, client, user, address, ...message };
+    fill(result, loading(get("/why", question).then(explanation)));
+    return question;
   }
 
-  if (query.client && query.topic) explain(query);
+  if (query.client) explain(query);
   return [
-    card({}, form("row", explain,
-      input("Client ID", "client", { value: query.client, required: true }),
-      input("Topic", "topic", { value: query.topic, required: true }),
-      submitButton("Explain"))),
+    card({}, form("stack", (values) => rememberLocation("why", explain(values)),
+      grid("fields",
+        input("Client ID", "client", { value: query.client, required: true }),
+        input("User", "user", { value: query.user, placeholder: "optional, for bans" }),
+        input("Address", "address", { value: query.address, placeholder: "optional, for bans" })),
+      grid("fields",
+        input("Topic", "topic", { value: query.topic, placeholder: "optional" }),
+        qosSelect(query.qos),
+        input("Payload size in bytes", "size",
+          { value: query.size, type: "number", min: 0, placeholder: "0" }),
+        input("Publisher's client ID", "publisher",
+          { value: query.publisher, placeholder: "optional" })),
+      row(submitButton("Explain")))),
     el("div", { "aria-live": "polite" }, result),
   ];
 }
 
 /** @param {Explanation} explained */
-function explanation({ verdict, summary, findings, drops, unreachableNodes }) {
+function explanation(explained) {
+  const { verdict, summary, assumption, findings, drops, refusals } = explained;
   const [tone, title] = verdicts[verdict];
-  /** @type {Column<Finding>[]} */
-  const findingColumns = [
-    ["Effect", (finding) => badge(...effects[finding.effect])],
-    ["Finding", (finding) => finding.text, "wide"],
-  ];
   return [
-    notice(tone, el("h2", {}, title), summary),
-    verdict !== "notDelivered" && drops.length > 0
-      && notice("warn", "However, messages were dropped recently. The reasons are listed below."),
-    unreachableNotice(unreachableNodes),
-    card({ title: "Findings" }, table(findingColumns, findings, "No findings.")),
-    card({ title: "Recent drops" }, table(dropColumns, drops, "Nothing was dropped recently.")),
+    notice(tone, el("h2", {}, title), annotated(summary, assumption)),
+    gapNotice(explained),
+    findings.length > 0 && card({ title: "Findings" }, table(findingColumns, findings, "")),
+    refusals.length > 0 && card({ title: "Refused logins" }, table(refusalColumns, refusals, "")),
+    explained.topic !== "" && card({ title: "Recent drops" },
+      table(dropColumns, drops, "Nothing was dropped recently.")),
   ];
 }

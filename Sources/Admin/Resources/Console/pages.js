@@ -1,15 +1,26 @@
 // The list of pages, in the order of the menu.
 
+import { alertsPage } from "./page-alerts.js";
+import { backupPage } from "./page-backup.js";
 import { bansPage } from "./page-bans.js";
 import { clientPage } from "./page-client.js";
 import { clientsPage } from "./page-clients.js";
-import { clusterPage } from "./page-cluster.js";
+import { clusterPage, nodePage } from "./page-cluster.js";
+import { configurationPage } from "./page-configuration.js";
+import { dropsPage, refusalsPage } from "./page-incidents.js";
+import { keysPage } from "./page-keys.js";
+import { logPage } from "./page-log.js";
 import { messagesPage } from "./page-messages.js";
 import { overviewPage } from "./page-overview.js";
 import { groupPage, queuesPage } from "./page-queues.js";
+import { rangesPage } from "./page-ranges.js";
 import { retainedPage } from "./page-retained.js";
+import { clusterRulesPage, tenantRulesPage } from "./page-rules.js";
+import { settingsPage } from "./page-settings.js";
 import { sinkPage, sinksPage } from "./page-sinks.js";
-import { tenantPage, tenantsPage } from "./page-tenants.js";
+import { subscriptionsPage } from "./page-subscriptions.js";
+import { tenantsPage } from "./page-tenants.js";
+import { topicsPage } from "./page-topics.js";
 import { tracePage } from "./page-trace.js";
 import { usersPage } from "./page-users.js";
 import { whyPage } from "./page-why.js";
@@ -20,78 +31,161 @@ import { whyPage } from "./page-why.js";
  * @property {string} title
  * @property {string} summary
  * @property {(context: PageContext) => Content} render
+ * @property {"cluster" | "tenant" | "tenants"} scope what the page shows: the cluster, which a key
+ *   that is limited to a tenant cannot see; one tenant; or all tenants unless the URL names one
+ * @property {Role} [role] the lowest role that can open the page
  * @property {import("./icons.js").IconName} [icon] pages with an icon are in the menu
+ * @property {string} [menuTitle] if it differs from the title
  * @property {string} [section] the heading above this and the following menu entries
  * @property {string} [parent] the menu entry that is marked while the page is open
- * @property {boolean} [isClusterWide] true if a key that is limited to a tenant cannot open it
+ * @property {boolean} [isTab] true if the page is a tab beside its parent
  */
 
 /** @type {Page[]} */
 export const pages = [
   {
-    name: "overview", title: "Overview", icon: "chart", section: "Cluster", isClusterWide: true,
-    summary: "Traffic of all nodes and tenants, live.", render: overviewPage,
+    name: "overview", title: "Overview", icon: "chart", section: "Cluster",
+    summary: "Traffic of all nodes and tenants in the last hour.",
+    scope: "cluster", render: overviewPage,
   },
   {
-    name: "cluster", title: "Nodes and ranges", icon: "servers", isClusterWide: true,
-    summary: "Where the data lives, who leads it, and what the balancer does.", render: clusterPage,
+    name: "cluster", title: "Nodes", icon: "servers",
+    summary: "The state, clients, memory and disk of each node.",
+    scope: "cluster", render: clusterPage,
+  },
+  {
+    name: "ranges", title: "Ranges", parent: "cluster", isTab: true,
+    summary: "Where the data lives, who leads it, and what the balancer does.",
+    scope: "cluster", render: rangesPage,
+  },
+  {
+    name: "node", title: "Node", parent: "cluster",
+    summary: "One node and its last hour.",
+    scope: "cluster", render: nodePage,
+  },
+  {
+    name: "alerts", title: "Alerts", menuTitle: "Alerts and log", icon: "bell",
+    summary: "What needs attention now.",
+    scope: "cluster", render: alertsPage,
+  },
+  {
+    name: "log", title: "Log", parent: "alerts", isTab: true, role: "admin",
+    summary: "The latest lines of all nodes, newest first.",
+    scope: "cluster", render: logPage,
+  },
+  {
+    name: "configuration", title: "Configuration", icon: "file", role: "admin",
+    summary: "What a node runs with. To change it, edit the node's configuration file.",
+    scope: "cluster", render: configurationPage,
+  },
+  {
+    name: "backup", title: "Backup", icon: "archive", role: "admin",
+    summary: "A copy of the data of the whole cluster.",
+    scope: "cluster", render: backupPage,
   },
   {
     name: "clients", title: "Clients", icon: "device", section: "Data",
-    summary: "Connected clients and offline sessions on all nodes.", render: clientsPage,
+    summary: "Connected clients and offline sessions on all nodes.",
+    scope: "tenants", render: clientsPage,
   },
   {
     name: "client", title: "Client", parent: "clients",
-    summary: "One session with its connection, subscriptions and queue.", render: clientPage,
+    summary: "One session with its connection, subscriptions and queue.",
+    scope: "tenant", render: clientPage,
   },
   {
-    name: "retained", title: "Retained messages", icon: "tree",
-    summary: "The last retained message of each topic.", render: retainedPage,
+    name: "subscriptions", title: "Subscriptions", parent: "clients", isTab: true,
+    summary: "Who is subscribed to what.",
+    scope: "tenant", render: subscriptionsPage,
   },
   {
-    name: "queues", title: "Groups and queues", icon: "queue",
-    summary: "Shared subscriptions, and the consumers that fall behind.", render: queuesPage,
+    name: "queues", title: "Groups and queues", parent: "clients", isTab: true,
+    summary: "Shared subscriptions, and the consumers that fall behind.",
+    scope: "tenant", render: queuesPage,
   },
   {
-    name: "group", title: "Shared group", parent: "queues",
-    summary: "The members and the backlog of one shared subscription.", render: groupPage,
+    name: "group", title: "Shared group", parent: "clients",
+    summary: "The members and the backlog of one shared subscription.",
+    scope: "tenant", render: groupPage,
+  },
+  {
+    name: "topics", title: "Topic tree", menuTitle: "Topics", icon: "tree",
+    summary: "Retained messages, and everything that is published while this page is open.",
+    scope: "tenant", render: topicsPage,
+  },
+  {
+    name: "retained", title: "Retained messages", parent: "topics", isTab: true,
+    summary: "The last retained message of each topic.",
+    scope: "tenant", render: retainedPage,
+  },
+  {
+    name: "messages", title: "Publish and watch", parent: "topics", isTab: true,
+    summary: "Send a message, and see what is published to a topic filter.",
+    scope: "tenant", render: messagesPage,
   },
   {
     name: "sinks", title: "Sinks and sources", icon: "plug",
-    summary: "Messages that go to other systems, or come from them.", render: sinksPage,
+    summary: "Messages that go to other systems, or come from them.",
+    scope: "tenants", render: sinksPage,
   },
   {
     name: "sink", title: "Sink or source", parent: "sinks",
-    summary: "The partitions and the dead letters of one sink or source.", render: sinkPage,
+    summary: "The partitions and the dead letters of one sink or source.",
+    scope: "tenant", render: sinkPage,
   },
   {
-    name: "why", title: "Why", icon: "question", section: "Tools",
-    summary: "Find out whether a client gets the messages of a topic, and if not, why.",
-    render: whyPage,
+    name: "why", title: "Why", icon: "question", section: "Diagnose",
+    summary: "Find out why a client cannot connect, or misses the messages of a topic.",
+    scope: "tenant", render: whyPage,
+  },
+  {
+    name: "refusals", title: "Refused logins", icon: "lock",
+    summary: "The clients that could not connect recently, and why.",
+    scope: "tenants", render: refusalsPage,
+  },
+  {
+    name: "drops", title: "Dropped messages", icon: "drop",
+    summary: "The clients that lost messages recently, and why.",
+    scope: "tenants", render: dropsPage,
   },
   {
     name: "trace", title: "Trace", icon: "pulse",
     summary: "Follow the packets of a client, a topic or an address on all nodes.",
-    render: tracePage,
-  },
-  {
-    name: "messages", title: "Publish and watch", icon: "arrows",
-    summary: "Send a message, and see what is published to a topic filter.", render: messagesPage,
+    scope: "tenant", render: tracePage,
   },
   {
     name: "users", title: "Users", icon: "person", section: "Access",
-    summary: "MQTT users that are stored in the cluster.", render: usersPage,
+    summary: "MQTT users that are stored in the cluster.",
+    scope: "tenants", render: usersPage,
+  },
+  {
+    name: "rules", title: "Rules of a tenant", menuTitle: "Access rules", icon: "shield",
+    summary: "Who may publish and subscribe to which topics.",
+    scope: "tenant", render: tenantRulesPage,
+  },
+  {
+    name: "cluster-rules", title: "Rules for all tenants", parent: "rules", isTab: true,
+    summary: "A tenant's own rules cannot allow what these deny.",
+    scope: "cluster", render: clusterRulesPage,
   },
   {
     name: "bans", title: "Bans", icon: "ban",
-    summary: "Clients, users and addresses that may not connect.", render: bansPage,
+    summary: "Clients, users and addresses that may not connect.",
+    scope: "tenants", render: bansPage,
   },
   {
-    name: "tenants", title: "Tenants", icon: "building", isClusterWide: true,
-    summary: "Tenants that are stored in the cluster.", render: tenantsPage,
+    name: "keys", title: "API keys", icon: "key", role: "admin",
+    summary: "Keys for this console, the command line and the HTTP API.",
+    scope: "tenants", render: keysPage,
+  },
+  {
+    name: "tenants", title: "Tenants", icon: "building",
+    summary: "Each tenant has its own clients, topics, users and quotas.",
+    scope: "cluster", render: tenantsPage,
   },
   {
     name: "tenant", title: "Tenant settings", icon: "sliders",
-    summary: "The settings and quotas that are in force.", render: tenantPage,
+    summary: "The settings and quotas that are in force.",
+    scope: "tenant", render: settingsPage,
   },
 ];

@@ -1,20 +1,31 @@
-// The frame around the pages: the menu, the heading and the choice of the tenant.
+// The frame around the pages: the menu, the heading, the tabs and the choice of the tenant.
 
-import { seesCluster, selectTenant, tenant } from "./access.js";
-import { get } from "./api.js";
+import { currentTenant, hasRole, seesCluster, selectTenant } from "./access.js";
 import { closeDialogs } from "./dialog.js";
 import { el, fill } from "./dom.js";
-import { form, input } from "./forms.js";
+import { button, form, tenantInput } from "./forms.js";
 import { icon } from "./icons.js";
 import { currentLocation, go, pageURL } from "./location.js";
 import { brand } from "./login.js";
 import { pages } from "./pages.js";
+import { readList } from "./table.js";
 import { toggleTheme } from "./theme.js";
-import { errorNotice, muted, stack } from "./widgets.js";
+import { errorNotice, muted, notice, stack } from "./widgets.js";
 
 /** @typedef {import("./pages.js").Page} Page */
 
-const openablePages = () => pages.filter((page) => seesCluster() || !page.isClusterWide);
+const suggestedTenantsMax = 1000;
+
+/** @param {Page} page */
+const mayOpen = ({ scope, role = "viewer" }) =>
+  hasRole(role) && (seesCluster() || scope !== "cluster");
+
+/**
+ * The link names the tenant, so that it opens the same page in a new browser tab.
+ * @param {Page} page
+ */
+const urlOf = ({ name, scope }) =>
+  pageURL(name, { tenant: scope === "tenant" ? currentTenant() : undefined });
 
 /**
  * Shows the frame and the current page in `root`, and follows the URL until `signal` aborts.
@@ -24,27 +35,35 @@ const openablePages = () => pages.filter((page) => seesCluster() || !page.isClus
  * @param {() => void} signOut
  */
 export function showShell(root, caller, signal, signOut) {
-  const menu = el("nav", { "aria-label": "Pages" });
+  const menu = el("nav", { "aria-label": "Pages", click: () => showMenu(false) });
   const main = el("main");
   const focusHeading = () => main.querySelector("h1")?.focus();
+  const toggle = el("button", { class: "menu-toggle" }, icon("menu"), "Menu");
+  /** @param {boolean} isShown on a narrow screen */
+  const showMenu = (isShown) => toggle.setAttribute("aria-expanded", String(isShown));
+  toggle.addEventListener("click", () => showMenu(toggle.ariaExpanded !== "true"));
   fill(root, el("div", { class: "shell" },
     el("button", { class: "skip", click: focusHeading }, "Skip to content"),
-    el("aside", { class: "sidebar" }, el("div", {}, brand(), menu, account(caller, signOut))),
-    main));
+    el("aside", { class: "sidebar" },
+      el("div", {}, brand(), toggle, menu, account(caller, signOut))),
+    main, tenantSuggestions(signal)));
 
   let visit = new AbortController();
   function open() {
     visit.abort();
     visit = new AbortController();
     closeDialogs();
+    showMenu(false);
     const { page: name, query } = currentLocation();
     if (query.tenant) selectTenant(query.tenant);
-    const page = openablePages().find((candidate) => candidate.name === name) ?? openablePages()[0];
+    const page = pages.find((one) => one.name === name) ?? pages.filter(mayOpen)[0];
     document.title = `${page.title} · Apus`;
     fill(menu, menuEntries(page));
-    const reload = () => go(page.name, currentLocation().query);
-    const context = { query, tenant: tenant(), signal: visit.signal, reload };
-    fill(main, heading(page), body(page, context));
+    const context = {
+      query, tenant: currentTenant(), listedTenant: caller.tenant ?? (query.tenant || undefined),
+      signal: visit.signal, reload: () => go(page.name, currentLocation().query),
+    };
+    fill(main, heading(page, context), tabs(page), body(page, context));
   }
 
   open();
@@ -60,6 +79,14 @@ export function showShell(root, caller, signal, signOut) {
  * @param {PageContext} context
  */
 function body(page, context) {
+  if (!mayOpen(page)) {
+    return notice("info", "This page needs a key",
+      page.scope === "cluster" && " of the whole cluster",
+      page.role && ` with the role ${page.role}`, ".");
+  }
+  if (context.query.tenant && context.query.tenant !== context.tenant) {
+    return notice("info", "This link is for a tenant that your key cannot see.");
+  }
   try {
     return stack(page.render(context));
   } catch (error) {
@@ -69,12 +96,22 @@ function body(page, context) {
 
 /** @param {Page} current */
 function menuEntries(current) {
-  return openablePages().map(({ name, title, section, icon: iconName }) => [
-    section !== undefined && el("p", {}, section),
-    iconName && el("a", {
-      href: pageURL(name), "aria-current": name === (current.parent ?? current.name) && "page",
-    }, icon(iconName), title),
+  return pages.filter(mayOpen).map((page) => [
+    page.section !== undefined && el("p", {}, page.section),
+    page.icon && el("a", {
+      href: urlOf(page), "aria-current": page.name === (current.parent ?? current.name) && "page",
+    }, icon(page.icon), page.menuTitle ?? page.title),
   ]);
+}
+
+/** @param {Page} current */
+function tabs(current) {
+  const first = current.parent ?? current.name;
+  const group = pages.filter(mayOpen)
+    .filter(({ name, parent, isTab }) => name === first || (isTab && parent === first));
+  return group.length > 1 && group.includes(current)
+    && el("nav", { class: "tabs", "aria-label": "Related pages" }, group.map((page) =>
+      el("a", { href: urlOf(page), "aria-current": page === current && "page" }, page.title)));
 }
 
 /**
@@ -82,39 +119,66 @@ function menuEntries(current) {
  * @param {() => void} signOut
  */
 function account(caller, signOut) {
-  return [
+  /** @type {(title: string, image: Content, click: () => void) => Content} */
+  const iconButton = (title, image, click) =>
+    el("button", { title, "aria-label": title, click }, image);
+  return el("footer", {},
     el("div", { class: "identity" },
       el("strong", {}, caller.name ?? "Local access"),
       caller.tenant ? `${caller.role} of ${caller.tenant}` : caller.role),
-    el("button", { click: toggleTheme }, icon("contrast"), "Switch theme"),
-    caller.source !== "local" && el("button", { click: signOut }, icon("exit"), "Sign out"),
-  ];
-}
-
-/** @param {Page} page */
-function heading(page) {
-  return el("header", {},
-    el("div", {}, el("h1", { tabindex: -1 }, page.title), muted(page.summary)),
-    !page.isClusterWide && tenantChooser(page));
+    iconButton("Switch theme", icon("contrast"), toggleTheme),
+    caller.source !== "local" && iconButton("Sign out", icon("exit"), signOut));
 }
 
 /**
- * A text field, because a tenant can have clients without being stored. Stored ones are suggested.
  * @param {Page} page
+ * @param {PageContext} context
  */
-function tenantChooser(page) {
-  const suggestions = el("datalist", { id: "tenants" });
-  if (seesCluster()) {
-    get("/tenants", { limit: 1000 }).then((/** @type {ListPage<Tenant>} */ { items }) => {
-      const names = new Set(["default", ...items.map(({ name }) => name)]);
-      fill(suggestions, [...names].map((value) => el("option", { value })));
-    }, () => fill(suggestions));
+function heading(page, context) {
+  return el("header", {},
+    el("div", {}, el("h1", { tabindex: -1 }, page.title), muted(page.summary)),
+    page.scope !== "cluster" && seesCluster() && tenantChooser(page, context));
+}
+
+/**
+ * The list for every `tenantInput`. It is loaded anew when such a field gets the focus.
+ * @param {AbortSignal} signal
+ */
+function tenantSuggestions(signal) {
+  const list = el("datalist", { id: "tenants" });
+  if (!seesCluster()) return list;
+  async function load() {
+    // Without suggestions, the user can still type a name.
+    const { items } = await readList("/tenants", {}, suggestedTenantsMax)
+      .catch(() => ({ items: [] }));
+    const names = new Set(["default", ...items.map(({ name }) => name)]);
+    fill(list, [...names].map((value) => el("option", { value })));
   }
-  /** @param {Values} values */
-  const choose = (values) => go(page.parent ?? page.name, { tenant: values.tenant || "default" });
-  const chooser = form("row", choose, suggestions, input("Tenant", "tenant", {
-    value: tenant(), list: "tenants", disabled: !seesCluster(),
-    change: () => chooser.isConnected && chooser.requestSubmit(),
-  }));
+  document.addEventListener("focusin", ({ target }) => {
+    if (target instanceof HTMLInputElement && target.list === list) load();
+  }, { signal });
+  load();
+  return list;
+}
+
+/**
+ * A text field, because there may be more tenants than a menu can hold. It is empty, and shows the
+ * current tenant as its placeholder, because browsers suggest only names that contain its text.
+ * @param {Page} page
+ * @param {PageContext} context
+ */
+function tenantChooser(page, { tenant, listedTenant }) {
+  const listsAll = page.scope === "tenants";
+  /** @param {string} [name] */
+  function choose(name) {
+    if (page.parent && !page.isTab) go(page.parent, { tenant: name });
+    else go(page.name, { ...currentLocation().query, tenant: name });
+  }
+  const chooser = form("row", (values) => values.tenant && choose(values.tenant.trim()),
+    tenantInput(undefined, {
+      placeholder: listsAll ? listedTenant ?? "All tenants" : tenant,
+      change: () => chooser.isConnected && chooser.requestSubmit(),
+    }),
+    listsAll && listedTenant && button("All tenants", () => choose()));
   return chooser;
 }

@@ -1,14 +1,19 @@
-// Tables, and tables that load their rows from the API page by page.
+// Tables: plain ones, sortable ones, and those that load their rows from a list of the API.
 
 import { get } from "./api.js";
 import { el, fill } from "./dom.js";
+import { compareNames, count } from "./format.js";
 import { button } from "./forms.js";
-import { count } from "./format.js";
-import { empty, errorNotice, muted, row, stack } from "./widgets.js";
+import { loading } from "./live.js";
+import { gapNotice } from "./nodes.js";
+import { empty, muted, row, stack } from "./widgets.js";
 
-const pageSize = 50;
+const rowsPerPage = 50;
+/** The API does not sort, so a sortable list is loaded in larger parts than it shows. */
+const sortedItemsPerLoad = 1000;
+const loadedRowsMax = 20000;
 /** A search may return empty pages. This many are requested before the user is asked to go on. */
-const requestsPerPageMax = 20;
+const requestsPerLoadMax = 20;
 
 /**
  * @template Item
@@ -16,17 +21,22 @@ const requestsPerPageMax = 20;
  * @param {Item} item
  */
 export function tableRow(columns, item) {
-  return el("tr", {}, columns.map(([, cell, style]) => el("td", { class: style }, cell(item))));
+  // Narrow screens have no heading row, and show `data-title` in each cell.
+  return el("tr", {}, columns.map(([title, cell, style]) =>
+    el("td", { class: style, "data-title": title || undefined }, cell(item))));
 }
+
+/** @param {Column<any>} column */
+const plainHead = ([title, , style]) => el("th", { scope: "col", class: style }, title);
 
 /**
  * @template Item
  * @param {Column<Item>[]} columns
  * @param {HTMLTableSectionElement} body
  */
-export function tableFrame(columns, body) {
-  const heads = columns.map(([title, , style]) => el("th", { scope: "col", class: style }, title));
-  return el("div", { class: "table" }, el("table", {}, el("thead", {}, el("tr", {}, heads)), body));
+export function tableFrame(columns, body, head = plainHead) {
+  return el("div", { class: "table" },
+    el("table", {}, el("thead", {}, el("tr", {}, columns.map(head))), body));
 }
 
 /**
@@ -35,54 +45,152 @@ export function tableFrame(columns, body) {
  * @param {Item[]} items
  * @param {string} emptyText
  */
-export function table(columns, items, emptyText) {
+export function table(columns, items, emptyText, head = plainHead) {
   if (items.length === 0) return empty(emptyText);
-  return tableFrame(columns, el("tbody", {}, items.map((item) => tableRow(columns, item))));
+  return tableFrame(columns, el("tbody", {}, items.map((item) => tableRow(columns, item))), head);
 }
 
 /**
- * Reads a list until it has `limit` items or ends, with a bounded number of requests.
+ * Shows one page of its items, and keeps the order and the page when the items change. It starts
+ * in the order of the first column, if that can be sorted.
+ * @template Item
+ */
+export class SortedTable {
+  /**
+   * @param {Column<Item>[]} columns
+   * @param {string} emptyText
+   */
+  constructor(columns, emptyText, { isDescending = false } = {}) {
+    /** @private */
+    this.columns = columns;
+    /** @private */
+    this.emptyText = emptyText;
+    /** @private */
+    this.order = { column: columns[0], isDescending };
+    /** @private */
+    this.page = 0;
+    /** @private */
+    this.element = stack();
+  }
+
+  /**
+   * Always returns the same element.
+   * @param {Item[]} items
+   */
+  show(items) {
+    const lastPage = Math.max(Math.ceil(items.length / rowsPerPage) - 1, 0);
+    this.page = Math.min(this.page, lastPage);
+    const start = this.page * rowsPerPage;
+    const shown = this.sorted(items).slice(start, start + rowsPerPage);
+    /** @param {number} step */
+    const turn = (step) => {
+      this.page += step;
+      this.show(items).scrollIntoView();
+    };
+    fill(this.element,
+      table(this.columns, shown, this.emptyText, (column) => this.head(column, items)),
+      lastPage > 0 && row(
+        button("Previous", () => turn(-1), { disabled: this.page === 0 }),
+        button("Next", () => turn(1), { disabled: this.page === lastPage }),
+        muted(`${count(start + 1)} to ${count(start + shown.length)} of ${count(items.length)}`)));
+    return this.element;
+  }
+
+  /**
+   * Items without a value come last in both directions.
+   * @private
+   * @param {Item[]} items
+   */
+  sorted(items) {
+    const { column: [, , , keyOf], isDescending } = this.order;
+    if (!keyOf) return items;
+    return [...items].sort((one, other) => {
+      const [left, right] = [keyOf(one), keyOf(other)];
+      if (left === undefined || right === undefined) {
+        return Number(left === undefined) - Number(right === undefined);
+      }
+      const order = typeof left === "number" ? left - Number(right)
+        : compareNames(left, `${right}`);
+      return isDescending ? -order : order;
+    });
+  }
+
+  /**
+   * @private
+   * @param {Column<Item>} column
+   * @param {Item[]} items
+   */
+  head(column, items) {
+    const [title, , style, keyOf] = column;
+    if (!keyOf) return plainHead(column);
+    const isCurrent = column === this.order.column;
+    const { isDescending } = this.order;
+    const click = () => {
+      this.order = { column, isDescending: isCurrent ? !isDescending : style === "number" };
+      this.page = 0;
+      this.show(items);
+    };
+    const direction = isCurrent && (isDescending ? "descending" : "ascending");
+    return el("th", { scope: "col", class: style, "aria-sort": direction },
+      el("button", { type: "button", "aria-label": `Sort by ${title}`, click }, title));
+  }
+}
+
+/**
+ * Reads a list until it has `limit` rows or ends, with a bounded number of requests.
  * @param {string} path
  * @param {Query} query
  * @param {number} limit
  * @param {string} [cursor]
+ * @param {(item: any) => unknown[]} rowsOf
  * @returns {Promise<ListPage<any>>}
  */
-export async function readList(path, query, limit, cursor) {
+export async function readList(path, query, limit, cursor, rowsOf = (item) => [item]) {
   /** @type {ListPage<any>} */
   const list = { items: [], cursor };
-  for (let requests = 0; requests < requestsPerPageMax && list.items.length < limit; requests++) {
+  for (let requests = 0; requests < requestsPerLoadMax && list.items.length < limit; requests++) {
     const wanted = Math.min(limit - list.items.length, 1000);
     const page = await get(path, { ...query, limit: wanted, cursor: list.cursor });
-    list.items.push(...page.items);
+    list.items = list.items.concat(page.items.flatMap(rowsOf));
     list.cursor = page.cursor;
+    if (page.unreachableNodes?.length) list.unreachableNodes = page.unreachableNodes;
+    if (page.outdatedNodes?.length) list.outdatedNodes = page.outdatedNodes;
     if (list.cursor === undefined) break;
   }
   return list;
 }
 
 /**
- * A table of a list of the API, with buttons for the previous and the next page.
+ * A table of a list of the API, which says so if it holds only the start of the list.
  * @template Item
  * @param {string} path
  * @param {Query} query
  * @param {Column<Item>[]} columns
  * @param {string} emptyText
+ * @param {(item: any) => Item[]} [rowsOf] turns an item of the list into any number of rows
  */
-export function pagedTable(path, query, columns, emptyText) {
-  const view = stack(empty("Loading…"));
+export function pagedTable(path, query, columns, emptyText, rowsOf) {
+  const view = stack();
+  const sorted = new SortedTable(columns, emptyText);
+  const isSortable = columns.some(([, , , keyOf]) => keyOf);
 
-  /** @param {string[]} cursors those that led from the first page to the wanted one */
-  async function show(cursors) {
-    const { items, cursor } = await readList(path, query, pageSize, cursors.at(-1));
-    fill(view,
-      table(columns, items, cursor ? "Nothing found so far. Next searches further." : emptyText),
-      (cursors.length > 0 || cursor !== undefined) && row(
-        button("Previous", () => show(cursors.slice(0, -1)), { disabled: cursors.length === 0 }),
-        button("Next", () => show([...cursors, cursor ?? ""]), { disabled: !cursor }),
-        muted(`Page ${count(cursors.length + 1)}`)));
+  /**
+   * @param {Item[]} earlier
+   * @param {string} [from]
+   */
+  async function load(earlier, from) {
+    const limit = isSortable ? sortedItemsPerLoad : 2 * rowsPerPage;
+    const list = await readList(path, query, limit, from, rowsOf);
+    const items = earlier.concat(list.items);
+    const isFull = items.length >= loadedRowsMax;
+    const state = items.length === 0 ? "Nothing found so far."
+      : `Only the first ${count(items.length)} found are shown${isSortable ? " and sorted" : ""}.`;
+    const more = button(isFull ? "Replace them with the next" : "Load more",
+      () => load(isFull ? [] : items, list.cursor));
+    fill(view, gapNotice(list), list.cursor !== undefined && row(muted(state), more),
+      (items.length > 0 || list.cursor === undefined) && sorted.show(items));
+    return view;
   }
 
-  show([]).catch((error) => fill(view, errorNotice(error)));
-  return view;
+  return loading(load([]));
 }

@@ -2,24 +2,28 @@
 
 import { el, fill } from "./dom.js";
 import { time } from "./format.js";
-import { gapMilliseconds, windowMilliseconds } from "./metrics-history.js";
 import { dot, seriesClass } from "./nodes.js";
 import { card } from "./widgets.js";
 
 /** The time axis starts at this width, and grows with the history. */
 const shortestWindowMilliseconds = 60000;
+const tickSeconds = [20, 60, 120, 300, 600, 1200, 3600, 21600, 86400];
+const tickPixelsMin = 70;
 
 /**
+ * @template Item
  * @typedef {object} ChartDefinition
  * @property {string} title
  * @property {(value: number | undefined) => string} format
- * @property {number} leastMaximum the value axis reaches at least this far
- * @property {(samples: Sample[]) => Series[]} series
+ * @property {number} [leastMaximum] if given, the value axis reaches from 0 at least this far
+ * @property {number} [gapMilliseconds] samples that are further apart are not connected
+ * @property {(samples: Item[]) => Series<Item>[]} series
  */
 
+/** @template {{time: number, partial?: boolean}} Item */
 export class TimeChart {
   /**
-   * @param {ChartDefinition} definition
+   * @param {ChartDefinition<Item>} definition
    * @param {AbortSignal} signal releases the chart
    */
   constructor(definition, signal) {
@@ -36,7 +40,7 @@ export class TimeChart {
     signal.addEventListener("abort", () => this.chart.destroy());
   }
 
-  /** @param {Sample[]} samples oldest first */
+  /** @param {Item[]} samples oldest first. Partial ones are drawn with a dashed line. */
   draw(samples) {
     const newest = samples.at(-1);
     if (!newest) return;
@@ -50,12 +54,16 @@ export class TimeChart {
         data: samples.map((sample) => ({ x: sample.time, y: read(sample) ?? null })),
         borderColor: colour,
         backgroundColor: colour.replace("rgb(", "rgba(").replace(")", ", 0.07)"),
-        fill: "origin",
+        fill: "start",
+        pointRadius: samples.length === 1 ? 3 : 0,
+        segment: {
+          borderDash: (/** @type {{p1DataIndex: number}} */ { p1DataIndex }) =>
+            (samples[p1DataIndex]?.partial ? [4, 4] : undefined),
+        },
       };
     });
     const span = Math.max(newest.time - samples[0].time, shortestWindowMilliseconds);
-    this.chart.options = chartOptions(
-      this.definition, newest.time - Math.min(span, windowMilliseconds), newest.time);
+    this.chart.options = chartOptions(this.definition, newest.time - span, newest.time);
     this.chart.update();
   }
 }
@@ -74,21 +82,25 @@ function themeColour(property, className) {
 }
 
 /**
- * @param {ChartDefinition} definition
+ * @param {ChartDefinition<any>} definition
  * @param {number} min
  * @param {number} max
  */
-function chartOptions({ format, leastMaximum }, min, max) {
+function chartOptions({ format, leastMaximum, gapMilliseconds }, min, max) {
   const font = { family: getComputedStyle(document.body).fontFamily, size: 11 };
   const ticks = { color: themeColour("--muted"), font, maxRotation: 0, padding: 6 };
-  const step = max - min > 2 * shortestWindowMilliseconds ? 60000 : 20000;
-  /** @param {{ticks: {value: number}[]}} axis */
+  let step = 0;
+  /** @param {{ticks: {value: number}[], chart: {width: number}}} axis */
   const placeTicks = (axis) => {
+    const least = ((max - min) * tickPixelsMin) / Math.max(axis.chart.width, tickPixelsMin);
+    step = tickSeconds.map((seconds) => 1000 * seconds).find((one) => one >= least) ?? least;
     axis.ticks = [];
     for (let value = Math.ceil(min / step) * step; value <= max; value += step) {
       axis.ticks.push({ value });
     }
   };
+  /** @param {number} value */
+  const tickText = (value) => (step < 60000 ? time(value) : time(value).slice(0, -3));
   /** @typedef {{dataset: {label: string}, parsed: {x: number, y: number}}} Point */
   const callbacks = {
     title: (/** @type {Point[]} */ [point]) => time(point.parsed.x),
@@ -97,7 +109,7 @@ function chartOptions({ format, leastMaximum }, min, max) {
   return {
     animation: false,
     maintainAspectRatio: false,
-    spanGaps: gapMilliseconds,
+    spanGaps: gapMilliseconds ?? true,
     interaction: { mode: "index", intersect: false },
     elements: {
       point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: "monotone" },
@@ -107,10 +119,10 @@ function chartOptions({ format, leastMaximum }, min, max) {
       x: {
         type: "linear", min, max, afterBuildTicks: placeTicks,
         grid: { display: false, drawBorder: false },
-        ticks: { ...ticks, callback: time },
+        ticks: { ...ticks, callback: tickText },
       },
       y: {
-        beginAtZero: true, suggestedMax: leastMaximum,
+        beginAtZero: leastMaximum !== undefined, suggestedMax: leastMaximum,
         grid: { color: themeColour("--border"), drawBorder: false, drawTicks: false },
         ticks: { ...ticks, maxTicksLimit: 5, callback: (/** @type {number} */ y) => format(y) },
       },

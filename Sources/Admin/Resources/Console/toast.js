@@ -1,5 +1,6 @@
 // Short messages about the outcome of an action.
 
+import { capitalized } from "./format.js";
 import { notice } from "./widgets.js";
 
 const confirmationMilliseconds = 4000;
@@ -11,6 +12,7 @@ const warningMilliseconds = 15000;
  */
 export function toast(tone, text) {
   const message = notice(tone, text);
+  message.addEventListener("click", () => message.remove());
   document.getElementById("toasts")?.append(message);
   const milliseconds = tone === "good" ? confirmationMilliseconds : warningMilliseconds;
   setTimeout(() => message.remove(), milliseconds);
@@ -23,5 +25,5 @@ export function toast(tone, text) {
  */
 export function confirmChange(text, response) {
   toast("good", text);
-  for (const warning of response?.warnings ?? []) toast("warn", warning);
+  for (const warning of response?.warnings ?? []) toast("warn", capitalized(warning));
 }

@@ -1,103 +1,57 @@
-// Runs one trace at a time, and shows its records as they arrive.
+// Lists the records of a trace as they arrive, and offers them as a file.
 
-import { request, segment } from "./api.js";
 import { el, fill } from "./dom.js";
-import { count, plural } from "./format.js";
+import { bytes, plural } from "./format.js";
 import { button } from "./forms.js";
-import { pause } from "./live.js";
-import { unreachableNotice } from "./nodes.js";
 import { tableFrame, tableRow } from "./table.js";
-import { badge, errorNotice, muted, row, stack } from "./widgets.js";
+import { toast } from "./toast.js";
+import { TraceReader } from "./trace-reader.js";
+import { download } from "./transfer.js";
+import { muted, row, stack } from "./widgets.js";
 
-const pollMilliseconds = 500;
 const rowsMax = 500;
+/** A download has the newest records that fit into this size. */
+const keptCharactersMax = 16 << 20;
 
 export class TraceView {
   /**
-   * @param {PageContext} context leaving the page stops the trace
-   * @param {{columns: Column<TraceRecord>[], noun: string, accepts?: (r: TraceRecord) => boolean}}
-   *   options
+   * @param {PageContext} context
+   * @param {{columns: Column<TraceRecord>[], noun: string}} options
    */
   constructor(context, options) {
     /** @private */
-    this.context = context;
-    /** @private */
     this.options = options;
     /** @private */
-    this.run = new AbortController();
+    this.reader = new TraceReader(context, (records) => this.add(records));
     /** @private */
-    this.totals = { received: 0, skipped: 0 };
+    this.kept = { batches: /** @type {string[]} */ ([]), characters: 0, isCut: false };
+    /** @private */
+    this.received = 0;
     /** @private */
     this.rows = el("tbody");
     /** @private */
-    this.status = row(muted("Not started."));
+    this.summary = muted("Not started.");
     /** @private */
-    this.warnings = stack();
-    /** @private */
-    this.stopButton = button("Stop", () => this.run.abort(), { disabled: true });
+    this.downloadButton = button("Download", () => this.save(), { disabled: true });
 
     const frame = tableFrame(options.columns, this.rows);
     frame.classList.add("scrolls");
     frame.tabIndex = 0;
-    this.element = stack(row(this.stopButton, this.status), this.warnings, frame);
-    context.signal.addEventListener("abort", () => this.run.abort());
+    const { stopButton, status, warnings } = this.reader;
+    this.element = stack(
+      row(stopButton, this.downloadButton, status, this.summary), warnings, frame);
   }
 
   /**
    * Replaces the running trace. Returns once the new one has started.
-   * @param {object} conditions the body of the request
+   * @param {Query} conditions
    */
   async start(conditions) {
-    const query = { tenant: this.context.tenant };
-    const { id } = await request("POST", "/traces", query, conditions);
-    this.run.abort();
-    const run = new AbortController();
-    this.run = run;
-    if (this.context.signal.aborted) run.abort();
-    this.totals = { received: 0, skipped: 0 };
+    await this.reader.start(conditions);
+    this.kept = { batches: [], characters: 0, isCut: false };
+    this.received = 0;
     fill(this.rows);
-    fill(this.warnings);
-    this.stopButton.disabled = false;
-    this.follow(`/traces/${segment(id)}`, query, run);
-  }
-
-  /**
-   * Adds a record that the trace itself cannot see. Does nothing unless a trace is running.
-   * @param {TraceRecord} record
-   */
-  insert(record) {
-    if (!this.stopButton.disabled) this.add([record]);
-  }
-
-  /**
-   * @private
-   * @param {string} path
-   * @param {Query} query
-   * @param {AbortController} run
-   */
-  async follow(path, query, run) {
-    let isFinished = false;
-    this.showStatus(badge("good", "running"));
-    try {
-      while (!isFinished && !run.signal.aborted) {
-        await pause(pollMilliseconds);
-        /** @type {TraceRecords} */
-        const batch = await request("GET", path, query);
-        if (this.run !== run) break;
-        this.add(batch.records);
-        this.totals.skipped += batch.skipped;
-        isFinished = batch.finished;
-        fill(this.warnings, unreachableNotice(batch.unreachableNodes));
-        this.showStatus(badge("good", "running"));
-      }
-    } catch (error) {
-      if (this.run === run) fill(this.warnings, errorNotice(error));
-    }
-    // If this request fails, the trace still ends by itself, because it is no longer read.
-    if (!isFinished) request("DELETE", path, query).catch(() => undefined);
-    if (this.run !== run) return;
-    this.showStatus(badge("plain", isFinished ? "time is up" : "stopped"));
-    this.stopButton.disabled = true;
+    this.add([]);
   }
 
   /**
@@ -106,21 +60,35 @@ export class TraceView {
    * @param {TraceRecord[]} records oldest first
    */
   add(records) {
-    const { columns, accepts = () => true } = this.options;
-    const accepted = records.filter(accepts);
-    for (const record of accepted.slice(-rowsMax)) this.rows.prepend(tableRow(columns, record));
+    const { columns, noun } = this.options;
+    for (const record of records.slice(-rowsMax)) this.rows.prepend(tableRow(columns, record));
     while (this.rows.childElementCount > rowsMax) this.rows.lastChild?.remove();
-    this.totals.received += accepted.length;
+    for (const record of records) this.received += record.count ?? 1;
+    if (records.length > 0) this.keep(records);
+    const shown = this.rows.childElementCount;
+    const order = this.received > shown ? `of which ${shown} are shown` : "newest first";
+    fill(this.summary, `${plural(this.received, noun)}, ${order}`);
+    this.downloadButton.disabled = shown === 0;
   }
 
   /**
    * @private
-   * @param {Content} state
+   * @param {TraceRecord[]} records
    */
-  showStatus(state) {
-    const { received, skipped } = this.totals;
-    const order = received > rowsMax ? `the newest ${rowsMax} are shown` : "newest first";
-    fill(this.status, state, muted(`${plural(received, this.options.noun)}, ${order}`),
-      skipped > 0 && badge("warn", `${count(skipped)} skipped by the rate limit`));
+  keep(records) {
+    const { kept } = this;
+    const lines = records.map((record) => `${JSON.stringify(record)}\n`).join("");
+    kept.batches.push(lines);
+    kept.characters += lines.length;
+    while (kept.characters > keptCharactersMax && kept.batches.length > 1) {
+      kept.characters -= kept.batches.shift()?.length ?? 0;
+      kept.isCut = true;
+    }
+  }
+
+  /** @private */
+  save() {
+    download("trace", "jsonl", this.kept.batches);
+    if (this.kept.isCut) toast("warn", `The file has only the newest ${bytes(keptCharactersMax)}.`);
   }
 }

@@ -17,47 +17,73 @@ type Query = Record<string, string | number | boolean | undefined>;
 /** The fields of a form by name. A checkbox is absent unless it is checked. */
 type Values = Record<string, string>;
 type Tone = "good" | "warn" | "bad" | "info" | "plain";
-type Column<Item> = [title: string, cell: (item: Item) => Content, className?: string];
-type Series = [label: string, read: (sample: Sample) => number | undefined];
+type SortKey = string | number | undefined;
+/** A column with `sortKey` can be sorted. widgets.css and narrow.css have the class names. */
+type Column<Item> = [
+  title: string, cell: (item: Item) => Content, className?: string,
+  sortKey?: (item: Item) => SortKey,
+];
+type Series<Item> = [label: string, read: (sample: Item) => number | undefined];
 
 interface PageContext {
   query: Values;
+  /** The tenant that was chosen last. */
   tenant: string;
+  /** For a page that can list all tenants: the only one to list, if any. */
+  listedTenant?: string;
   /** Aborts when the user leaves the page. */
   signal: AbortSignal;
   reload: () => void;
 }
 
-/** The metrics of one interval. Rates are per second, and absent in the first sample. */
-interface Sample {
-  time: number;
-  gauges: Record<string, number>;
-  rates?: Record<string, number>;
-  drops?: Record<string, number>;
-  p50: Record<string, number | undefined>;
-  p99: Record<string, number | undefined>;
-}
-
 // The parts of the API's responses that the console reads. ../OpenAPI describes them.
 
 type Role = "viewer" | "operator" | "admin";
-interface Caller { name?: string; source: "file" | "store" | "local"; role: Role; tenant?: string }
-interface ListPage<Item> { items: Item[]; cursor?: string }
-
-interface Metrics {
-  values: Record<string, number>;
-  drops: Record<string, number>;
-  latency: Record<string, { buckets: number[] }>;
+interface Caller {
+  name?: string; source: "file" | "store" | "local"; role: Role; tenant?: string;
+  tenantFromUsername: boolean;
 }
-interface ClusterMetrics {
-  time: number; latencyBounds: number[]; total: Metrics; silent: number[];
-  nodes: (Metrics & { node: number; epoch: number })[];
+/** The nodes whose part of a response is missing. */
+interface Gaps { unreachableNodes?: number[]; outdatedNodes?: number[] }
+interface FromNode { node?: number; nodeName?: string }
+interface ListPage<Item> extends Gaps { items: Item[]; cursor?: string }
+
+type Figures = Record<string, number>;
+interface Metrics { values: Figures; drops: Figures }
+interface ClusterMetrics { total: Metrics; silent: number[] }
+/** The metrics of one interval. Rates and drops are per second. */
+interface Sample {
+  time: number; partial: boolean; gauges: Figures; rates: Figures; drops: Figures;
+  p50: Figures; p99: Figures;
+}
+interface SampleList extends Gaps { time: number; samples: Sample[] }
+interface Resources extends FromNode {
+  memoryUsedBytes: number; memoryLimitBytes?: number; diskFreeBytes?: number;
+  diskSizeBytes?: number; uptimeSeconds?: number;
+}
+interface Alert extends FromNode {
+  name: string; severity: "warning" | "critical"; summary: string; action: string; tenant?: string;
+  since?: number;
+}
+interface LogLine extends FromNode { time: number; level: string; text: string }
+interface NodeOption { name: string; value: string; isDefault: boolean; description: string }
+interface Listener {
+  name: string; kind: string; address: string; tls: boolean; options: NodeOption[];
+}
+interface Certificate { listener: string; path: string; kind: string; expiresAt: number }
+interface NodeConfiguration {
+  listeners: Listener[]; certificates: Certificate[]; authentication: NodeOption[];
+  webhooks: NodeOption[];
+}
+interface RangeExport {
+  id: string; cluster: string; clusterVersion: number; end?: string; time: number; term: number;
 }
 
 interface ClusterNode {
   id: number; name: string; address: string; version: string; state: "up" | "down" | "leaving";
   isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
-  isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean;
+  isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean;
+  isJoining: boolean; role: "full" | "front" | "store";
 }
 interface NodeList {
   nodes: ClusterNode[]; toleratedFailures: number; brokenLinks: { from: number; to: number }[];
@@ -77,51 +103,85 @@ interface Session {
   clientID: string; user: string; online: boolean; stored: boolean; hasWill: boolean; node?: number;
   subscriptionCount: number; queuedMessages: number; queuedBytes: number;
   sessionExpiryInterval?: number; expiresAt?: number; disconnectedAt?: number;
+  tenant?: string; connection?: Connection;
 }
 interface Connection {
   peer: string; listener: string; protocolVersion: string; webSocket: boolean; keepAlive: number;
   connectedAt: number; inFlight: number; receiveMaximum: number; node: number;
 }
 interface Subscription { filter: string; qos: number; noLocal: boolean; retainAsPublished: boolean }
-interface SessionDetail extends Session { connection?: Connection; subscriptions: Subscription[] }
+interface Will {
+  topic: string; qos: number; retain: boolean; payloadBytes: number; delaySeconds: number;
+}
+interface SessionDetail extends Session { will?: Will; subscriptions: Subscription[] }
 interface Group {
   name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
   queuedMessages: number; queuedBytes: number;
 }
 
-interface Payload { payload?: string; payloadBase64?: string }
+interface Payload { payload?: string; payloadBase64?: string; payloadBytes?: number }
 interface Message extends Payload {
   topic: string; qos: number; publisher: string; publishedAt?: number; expiresAt?: number;
-  payloadBytes?: number; contentType?: string; responseTopic?: string;
+  contentType?: string; responseTopic?: string;
   userProperties?: { name: string; value: string }[];
 }
-interface RetainedTopic { topic: string; byteCount: number }
-
-interface Tenant {
-  name: string; users: number; bans: number; keys: number; hasRules: boolean;
-  settings: Record<string, unknown>; effectiveSettings?: Record<string, unknown>;
+interface RetainedTopic extends Payload { topic: string; qos: number; publishedAt?: number }
+/** A watched or retained message. It is the last of `count` that were seen on its topic. */
+interface TopicMessage extends Payload {
+  topic?: string; time?: number; qos?: number; retain?: boolean; clientID?: string; count?: number;
 }
-interface User { name: string; algorithm: string; revision: number }
+
+type Settings = Record<string, string | number | boolean>;
+interface Tenant {
+  name: string; users: number; bans: number; keys: number; hasRules: boolean; connections?: number;
+  source: "store" | "file" | "builtIn" | "implicit"; settings: Settings; fileSettings?: Settings;
+}
+interface TenantDetail extends Tenant { effectiveSettings: Settings; inheritedSettings: Settings }
+interface Setting {
+  name: string; group: string; description: string; type: "flag" | "number" | "choice" | "text";
+  unit?: string; default: Settings[string]; valid: string; choices: string[]; applies: string;
+}
+interface User { tenant: string; name: string; algorithm: string; revision: number }
+interface APIKey { name: string; role: Role; tenant?: string; createdAt: number }
+interface RuleSet {
+  tenant?: string; text: string; format: string; byteCount: number; locked?: boolean;
+  revision: number;
+}
+interface RuleRemark { line?: number; text: string }
+interface RuleDecision {
+  action: string; allowed: boolean; allowedNow: boolean; partly: boolean; text: string;
+}
+interface RuleCheck {
+  valid: boolean; error?: RuleRemark; warnings: RuleRemark[]; ruleCount?: number;
+  trial?: { tenant: string; notes: string[]; results: RuleDecision[] };
+}
 type BanKind = "client" | "user" | "address" | "network";
 interface Ban extends Partial<Record<BanKind, string>> {
-  tenant?: string; expiresAt?: number; reason?: string;
+  tenant?: string; expiresAt?: number; reason?: string; locked?: boolean;
 }
 
 interface Finding { effect: "none" | "delays" | "mayPrevent" | "prevents"; text: string }
-interface RecentDrop {
-  reason: string; count: number; lastAt: number; node: number; topic?: string; text: string;
+/** Something that happened to a client `count` times. */
+interface Incident extends FromNode {
+  tenant?: string; clientID?: string; reason: string; count: number; lastAt: number;
 }
-interface Explanation {
-  verdict: "delivered" | "queued" | "possible" | "notDelivered"; summary: string;
-  findings: Finding[]; drops: RecentDrop[]; unreachableNodes: number[];
+interface RecentDrop extends Incident {
+  role: "subscriber" | "publisher"; topic?: string; text: string;
 }
-interface TraceRecord extends Payload {
+interface Refusal extends Incident { user?: string; peer: string; listener: string }
+interface Explanation extends Gaps {
+  verdict: "delivered" | "queued" | "possible" | "notDelivered"
+    | "connected" | "notConnected" | "refused" | "banned" | "unknown";
+  topic: string; summary: string; assumption?: string; findings: Finding[]; drops: RecentDrop[];
+  refusals: Refusal[];
+}
+interface TraceRecord extends TopicMessage {
   time: number; node: number; direction: "in" | "out" | "event"; type: string; clientID: string;
   peer: string; topic?: string; detail: string;
 }
-interface TraceRecords {
-  records: TraceRecord[]; skipped: number; finished: boolean; unreachableNodes: number[];
-}
+interface TraceRecords extends Gaps { records: TraceRecord[]; skipped: number; finished: boolean }
+
+type ConnectorRole = "sink" | "source";
 
 /** The state of a sink or source, or of one of its partitions. */
 interface ConnectorProgress {
@@ -139,6 +199,7 @@ interface ConnectorPartition extends ConnectorProgress {
 
 interface ConnectorStatus extends ConnectorProgress {
   name: string;
+  tenant: string;
   kind: string;
   summary: string;
   topics: string[];
@@ -149,9 +210,8 @@ interface ConnectorStatus extends ConnectorProgress {
   definition?: object;
 }
 
-interface DeadLetter {
+interface DeadLetter extends Payload {
   topic: string;
   publishedAt: number;
   reason: string;
-  payload?: string;
 }

@@ -1,9 +1,12 @@
 // The parts that pages are made of, apart from forms and tables.
 
-import { tenant } from "./access.js";
+import { currentTenant } from "./access.js";
 import { el } from "./dom.js";
 import { errorText } from "./format.js";
 import { pageURL } from "./location.js";
+
+/** A table does not break a name of this length, such as an IPv4 address with its port. */
+const unbrokenCharactersMax = 21;
 
 /** @param {Content[]} content */
 export const stack = (...content) => el("div", { class: "stack" }, content);
@@ -12,7 +15,7 @@ export const stack = (...content) => el("div", { class: "stack" }, content);
 export const row = (...content) => el("div", { class: "row" }, content);
 
 /**
- * @param {"halves" | "narrow-wide" | "tiles" | "nodes"} kind
+ * @param {"halves" | "narrow-wide" | "wide-narrow" | "fields" | "tiles" | "nodes"} kind
  * @param {Content[]} content
  */
 export const grid = (kind, ...content) => el("div", { class: `grid ${kind}` }, content);
@@ -31,9 +34,10 @@ export function card({ title, actions }, ...content) {
  * @param {string} label
  * @param {string} value
  * @param {string} note
+ * @param {string} page the page with the details
  */
-export function tile(label, value, note) {
-  return el("div", { class: "card tile" },
+export function tile(label, value, note, page) {
+  return el("a", { class: "card tile", href: pageURL(page) },
     muted(label), el("strong", {}, value), el("small", { class: "muted" }, note));
 }
 
@@ -41,7 +45,8 @@ export function tile(label, value, note) {
  * Text that a user chose, such as a client ID or a topic.
  * @param {string | undefined} text
  */
-export const mono = (text) => (text ? el("span", { class: "mono" }, text) : muted("–"));
+export const mono = (text) => (!text ? muted("–")
+  : el("span", { class: text.length > unbrokenCharactersMax ? "mono" : "mono short" }, text));
 
 /** @param {Content} content */
 export const muted = (content) => el("span", { class: "muted" }, content);
@@ -90,7 +95,48 @@ export function meter(fraction, tone) {
   return el("span", { class: `meter ${tone}`, "aria-hidden": "true" }, bar);
 }
 
-/** @param {string} client */
-export function clientLink(client) {
-  return el("a", { href: pageURL("client", { tenant: tenant(), client }) }, mono(client));
-}
+/**
+ * @param {string} page
+ * @param {Query} query
+ * @param {Content} content
+ */
+export const link = (page, query, content) => el("a", { href: pageURL(page, query) }, content);
+
+/**
+ * @param {string} page
+ * @param {Query} query
+ * @param {string} label
+ */
+export const linkButton = (page, query, label) =>
+  el("a", { class: "button", href: pageURL(page, query) }, label);
+
+/**
+ * @param {string | undefined} client
+ * @param {string} tenant
+ */
+export const clientLink = (client, tenant = currentTenant()) =>
+  (client ? link("client", { tenant, client }, mono(client)) : mono(client));
+
+/**
+ * @param {string} summary
+ * @param {Content[]} content
+ */
+export const disclosure = (summary, ...content) =>
+  el("details", {}, el("summary", {}, summary), stack(content));
+
+/** @param {Content} content */
+export const codeBlock = (content) => el("pre", { class: "payload mono", tabindex: 0 }, content);
+
+/**
+ * Text in which backticks enclose code.
+ * @param {string} text
+ */
+export const withCode = (text) =>
+  text.split("`").map((part, index) => (index % 2 === 1 ? el("code", {}, part) : part));
+
+/**
+ * A line with a quieter explanation below it.
+ * @param {Content} main
+ * @param {Content} note
+ */
+export const annotated = (main, note) => [el("div", {}, main), el("small", {}, note)];

@@ -1,0 +1,181 @@
+// Edits the access rules of a tenant or of the cluster, and tries them before they are saved.
+
+import { seesCluster } from "./access.js";
+import { getIfPresent, hasStatus } from "./api.js";
+import { openDialog } from "./dialog.js";
+import { diffView } from "./diff.js";
+import { el, fill } from "./dom.js";
+import { capitalized } from "./format.js";
+import { button, checkbox, form, input, qosSelect, submitButton, tenantInput } from "./forms.js";
+import { loading } from "./live.js";
+import { askForRule, ruleSyntax } from "./rule-builder.js";
+import { RuleDraft } from "./rule-draft.js";
+import { RuleEditor } from "./rule-editor.js";
+import { confirmChange, toast } from "./toast.js";
+import {
+  annotated, badge, card, disclosure, facts, grid, muted, notice, row, stack,
+} from "./widgets.js";
+
+const overtaken = "Somebody else has changed these rules since you began. Your draft is now "
+  + "compared with their version, and saving it would replace theirs.";
+
+/** @param {PageContext} context */
+export const tenantRulesPage = (context) => loading(rulesView(context.tenant, context));
+
+/** @param {PageContext} context */
+export const clusterRulesPage = (context) => loading(rulesView(undefined, context));
+
+/** @param {RuleDraft} draft */
+const ownerOf = ({ tenant }) => (tenant ? `tenant ${tenant}` : "all tenants");
+
+/**
+ * @param {string | undefined} tenant
+ * @param {PageContext} context
+ */
+async function rulesView(tenant, { query, signal, reload }) {
+  const draft = new RuleDraft(tenant, await getIfPresent("/rules", { tenant }));
+  const [buttons, changes] = [row(), stack()];
+  const trial = trialCard(draft, query);
+  const editor = new RuleEditor(draft, () => {
+    draw();
+    trial.repeat();
+  });
+  /** @type {import("./forms.js").ButtonOptions} */
+  const needs = { role: "admin", needsCluster: draft.stored?.locked };
+  const add = button("Add rule",
+    () => askForRule(draft.text, query.user, (text) => editor.replace(text)), needs);
+  const discard = button("Discard changes", () => {
+    draft.discard();
+    reload();
+  });
+  fill(buttons,
+    button("Review and save", () => askToSave(draft, reload), { ...needs, style: "primary" }),
+    discard,
+    draft.stored
+      && button("Delete rules", () => askToDelete(draft, reload), { ...needs, style: "danger" }));
+
+  function draw() {
+    add.hidden = draft.format !== "apus";
+    discard.hidden = !draft.isChanged;
+    fill(changes, draft.isChanged
+      && card({ title: "Unsaved changes" }, diffView(draft.storedText, draft.text)));
+  }
+
+  draw();
+  window.addEventListener("beforeunload", (event) => {
+    if (draft.isChanged) event.preventDefault();
+  }, { signal });
+  return [
+    draft.isOvertaken && notice("warn", overtaken),
+    !draft.stored && notice("info", `No rules are stored for ${ownerOf(draft)}. Clients may use `,
+      `every topic that ${tenant ? "the rules for all tenants" : "their tenant's rules"} and the `,
+      "node's rule file allow."),
+    draft.stored?.locked && !seesCluster()
+      && notice("info", "An administrator of the cluster has locked these rules."),
+    grid("wide-narrow",
+      stack(
+        card({ title: `Rules for ${ownerOf(draft)}`, actions: [editor.formatChooser, add] },
+          editor.element, buttons, ruleSyntax()),
+        changes),
+      trial.element),
+  ];
+}
+
+/**
+ * @param {RuleDraft} draft
+ * @param {Values} query
+ */
+function trialCard(draft, query) {
+  const result = el("div", { class: "stack trial", role: "status" });
+  /** @type {object | undefined} */
+  let question;
+  const repeat = () => question && fill(result, loading(draft.check(question).then(trialResult)));
+
+  /** @param {Values} values */
+  function ask({ qos, retain, ...texts }) {
+    const given = Object.entries(texts).filter(([, text]) => text !== "");
+    question = { ...Object.fromEntries(given), qos: Number(qos), retain: Boolean(retain) };
+    repeat();
+  }
+
+  const element = card({ title: "Try a client" },
+    form("stack", ask,
+      grid("fields", input("User", "user", { value: query.user }), input("Client ID", "client")),
+      input("Topic or filter", "topic", { required: true }),
+      disclosure("More conditions",
+        !draft.tenant && tenantInput(undefined), input("Address", "address"), qosSelect(),
+        checkbox("Retain", "retain")),
+      row(submitButton("Try", { style: undefined }), el("small", {}, "Unsaved changes count."))),
+    result);
+  return { element, repeat };
+}
+
+/** @param {RuleCheck} check */
+function trialResult({ trial }) {
+  if (!trial) return muted("Correct the rules first.");
+  /** @param {RuleDecision} decision */
+  function outcome({ allowed, allowedNow, partly, text }) {
+    const permission = partly ? badge("warn", "partly allowed") : badge("good", "allowed");
+    return annotated([allowed ? permission : badge("bad", "denied"),
+      allowed !== allowedNow && ` ${allowedNow ? "allowed" : "denied"} until you save`], text);
+  }
+  return [
+    facts(Object.fromEntries(trial.results.map((one) => [capitalized(one.action), outcome(one)]))),
+    trial.notes.map((note) => notice("info", note)),
+  ];
+}
+
+/** @param {RuleRemark} remark */
+const remarkText = ({ line, text }) => (line ? `Line ${line}: ${text}` : capitalized(text));
+
+/**
+ * @param {RuleDraft} draft
+ * @param {() => void} reload
+ */
+async function askToSave(draft, reload) {
+  const { stored } = draft;
+  const mayLock = seesCluster() && draft.tenant !== undefined;
+  if (!draft.isChanged && !(stored && mayLock)) throw new Error("There is no change to save.");
+  const { error, warnings } = await draft.check();
+  if (error) throw new Error(`The rules cannot be saved. ${remarkText(error)}`);
+  openDialog({ title: `Save the rules for ${ownerOf(draft)}?`, action: "Save", isWide: true }, [
+    draft.isOvertaken && notice("warn", overtaken),
+    diffView(draft.storedText, draft.text),
+    warnings.map((warning) => notice("warn", remarkText(warning))),
+    el("p", {}, "The rules apply at once, also to connected clients."),
+    deniesByDefault(draft.text) && !deniesByDefault(draft.storedText) && notice("warn",
+      `The clients of ${ownerOf(draft)} lose every topic that no rule here allows.`),
+    mayLock && checkbox("The tenant's own administrators may change these rules", "isOpen",
+      { checked: stored && !stored.locked }),
+  ], async ({ isOpen }) => {
+    try {
+      await draft.save(Boolean(isOpen));
+      confirmChange("The rules are in force.");
+    } catch (failure) {
+      if (!hasStatus(failure, "preconditionFailed")) throw failure;
+      toast("bad", "The rules were not saved, because they have changed meanwhile.");
+    }
+    reload();
+  });
+}
+
+/**
+ * mosquitto's format has no `default` line, and denies.
+ * @param {string} text
+ */
+const deniesByDefault = (text) => text !== "" && !/^[ \t]*default[ \t]+allow/m.test(text);
+
+/**
+ * @param {RuleDraft} draft
+ * @param {() => void} reload
+ */
+function askToDelete(draft, reload) {
+  openDialog(
+    { title: `Delete the rules for ${ownerOf(draft)}?`, action: "Delete", isDestructive: true },
+    el("p", {}, "Clients may then do everything that only these rules deny."),
+    async () => {
+      await draft.delete();
+      confirmChange("The rules have been deleted.");
+      reload();
+    });
+}

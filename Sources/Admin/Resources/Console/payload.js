@@ -1,0 +1,163 @@
+// Shows a payload as indented JSON, text, a hex dump or base64.
+
+import { showDialog } from "./dialog.js";
+import { el, fill } from "./dom.js";
+import { bytes } from "./format.js";
+import { button, switcher } from "./forms.js";
+import { copyButton, download } from "./transfer.js";
+import { codeBlock, mono, muted, row, stack } from "./widgets.js";
+
+const previewCharactersMax = 160;
+const previewBytesMax = 24;
+/** Of a larger payload, only the start is shown. A download has all of it. */
+const shownBytesMax = 64 << 10;
+const indentLevelsMax = 24;
+const bytesPerLine = 8;
+
+/** @param {Payload} message */
+const hasPayload = ({ payload, payloadBase64 }) => (payload ?? payloadBase64) !== undefined;
+
+/** @param {Payload} message */
+function bytesOf({ payload, payloadBase64 }) {
+  if (payloadBase64 === undefined) return new TextEncoder().encode(payload);
+  return Uint8Array.from(atob(payloadBase64), (character) => character.charCodeAt(0));
+}
+
+/**
+ * Small binary numbers are valid UTF-8 too, so control characters also count.
+ * @param {Payload} message
+ */
+const isBinary = ({ payload = "", payloadBase64 }) =>
+  payloadBase64 !== undefined || /[^\P{Cc}\t\r\n]/u.test(payload);
+
+/** @param {Uint8Array} data */
+const hex = (data) => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+
+/** @param {Uint8Array} data */
+const latin1 = (data) => Array.from(data, (byte) => String.fromCharCode(byte)).join("");
+
+/** @param {Uint8Array} data */
+function hexDump(data) {
+  const lines = [];
+  for (let offset = 0; offset < data.length; offset += bytesPerLine) {
+    const part = data.subarray(offset, offset + bytesPerLine);
+    const address = offset.toString(16).padStart(4, "0");
+    const text = latin1(part).replace(/[^ -~]/g, ".");
+    lines.push(`${address}  ${hex(part).padEnd(3 * bytesPerLine)} ${text}`);
+  }
+  return lines.join("\n");
+}
+
+/**
+ * @param {string | undefined} text
+ * @returns {any} undefined if the text is not JSON
+ */
+export function parseJSON(text) {
+  try {
+    return JSON.parse(text ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Indents the tokens of valid JSON. Parsing and printing it would round long numbers, reorder
+ * numeric keys and hide repeated ones.
+ * @param {string} text
+ * @returns {Content}
+ */
+export function indentedJSON(text) {
+  const tokens = text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
+  let depth = 0;
+  /** @param {number} step */
+  function newLine(step) {
+    depth += step;
+    return `\n${"  ".repeat(Math.min(depth, indentLevelsMax))}`;
+  }
+  const result = el("span");
+  for (const [index, token] of tokens.entries()) {
+    const kind = token.startsWith("\"") ? "json-text" : "json-value";
+    if (token === "{" || token === "[") result.append(token + newLine(1));
+    else if (token === "}" || token === "]") result.append(newLine(-1) + token);
+    else if (token === ",") result.append(token + newLine(0));
+    else if (token === ":") result.append(": ");
+    else result.append(el("span", { class: tokens[index + 1] === ":" ? "json-key" : kind }, token));
+  }
+  return result;
+}
+
+/**
+ * The start of a payload on one line.
+ * @param {Payload} message
+ */
+export function previewText(message) {
+  if (isBinary(message)) {
+    const data = bytesOf(message);
+    const rest = data.length > previewBytesMax ? "…" : "";
+    return `hex ${hex(data.subarray(0, previewBytesMax))}${rest}`;
+  }
+  const text = message.payload ?? "";
+  return text.slice(0, previewCharactersMax).replace(/\s*\n\s*/g, " ")
+    + (text.length > previewCharactersMax ? "…" : "");
+}
+
+/**
+ * The start of a payload for a table. A click shows all of it.
+ * @param {Payload & {topic?: string}} message
+ */
+export function payloadPreview(message) {
+  const text = previewText(message);
+  const click = () => showDialog("Payload", mono(message.topic), new PayloadView(message).element);
+  return text === "" ? mono(text)
+    : el("button", { type: "button", class: "preview", click }, mono(text));
+}
+
+/** Keeps the chosen notation and the scroll position when it gets another payload. */
+export class PayloadView {
+  /** @param {Payload} message */
+  constructor(message) {
+    /** @private */
+    this.notation = "";
+    /** @private */
+    this.tools = row();
+    /** @private */
+    this.note = stack();
+    /** @private */
+    this.body = codeBlock("");
+    /** @private */
+    this.copy = copyButton("Copy", () => this.body.textContent ?? "");
+    this.element = el("div", { class: "stack compact" }, this.tools, this.body, this.note);
+    this.show(message);
+  }
+
+  /** @param {Payload} message */
+  show(message) {
+    const data = bytesOf(message);
+    const start = data.subarray(0, shownBytesMax);
+    const size = message.payloadBytes ?? data.length;
+    const isJSON = start.length === size && parseJSON(message.payload) !== undefined;
+    /** @type {Record<string, () => Content>} */
+    const notations = {
+      ...(isJSON && { JSON: () => indentedJSON(message.payload ?? "") }),
+      Text: () => new TextDecoder().decode(start),
+      Hex: () => hexDump(start),
+      Base64: () => btoa(latin1(start)),
+    };
+    const names = Object.keys(notations);
+    const usual = isBinary(message) ? "Hex" : names[0];
+    const current = names.includes(this.notation) ? this.notation : usual;
+    this.tools.hidden = this.body.hidden = data.length === 0;
+    fill(this.tools,
+      switcher("Notation", names, current, (choice) => {
+        this.notation = choice;
+        this.show(message);
+      }),
+      this.copy,
+      data.length === size && button("Download", () => download("payload", "bin", [data])));
+    fill(this.body, notations[current]());
+    let note = start.length < size && `The first ${bytes(start.length)} of ${bytes(size)}.`;
+    if (!hasPayload(message)) note = "Live payloads need a key with the role operator.";
+    if (size === 0) note = "The payload is empty.";
+    fill(this.note, note && muted(note));
+  }
+}

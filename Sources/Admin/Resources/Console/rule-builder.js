@@ -1,0 +1,71 @@
+// Helps to write rules: a form that makes one, and a summary of the syntax.
+
+import { openDialog } from "./dialog.js";
+import { el, fill } from "./dom.js";
+import { input, select, valuesIn } from "./forms.js";
+import { codeBlock, disclosure, grid, stack, withCode } from "./widgets.js";
+
+/** @param {string} word */
+const quoted = (word) => `"${word.replace(/["\\]/g, "\\$&")}"`;
+
+/** @param {Values} values */
+function ruleOf({ effect, actions, filter, user, client, network }) {
+  const conditions = Object.entries({ user, client, network })
+    .map(([name, value]) => [name, value.trim().replace(/\s*,\s*/g, ",")])
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `${name}=${/[\s"\\]/.test(value) ? quoted(value) : value}`);
+  const topic = actions !== "connect" && (/[\s"\\=]/.test(filter) ? quoted(filter) : filter);
+  return [effect, actions, topic, ...conditions].filter(Boolean).join(" ");
+}
+
+/**
+ * The first matching rule decides, so a denial goes before the other rules, and a permission after.
+ * @param {string} text
+ * @param {string} rule
+ */
+function withRule(text, rule) {
+  const isDenial = rule.startsWith("deny");
+  const lines = (text.trimEnd() || `default ${isDenial ? "allow" : "deny"}`).split("\n");
+  const first = lines.findIndex((line) => /^\s*(allow|deny)\s/.test(line));
+  lines.splice(isDenial && first >= 0 ? first : lines.length, 0, rule);
+  return `${lines.join("\n")}\n`;
+}
+
+/**
+ * @param {string} text the rules so far
+ * @param {string | undefined} user the user to fill in
+ * @param {(text: string) => void} onAdded
+ */
+export function askForRule(text, user, onAdded) {
+  const preview = el("div", { class: "payload mono" });
+  const fields = stack(
+    grid("fields",
+      select("Effect", "effect", [["allow", "Allow"], ["deny", "Deny"]]),
+      select("Action", "actions", [["publish,subscribe", "publish and subscribe"],
+        ["publish", "publish"], ["subscribe", "subscribe"], ["connect", "connect"]])),
+    input("Topic filter", "filter", { placeholder: "devices/%c/#" },
+      "%c stands for the client ID, and %u for the user."),
+    grid("fields",
+      input("Users", "user", { value: user, placeholder: "any" }, "Such as ann,bob"),
+      input("Client IDs", "client", { placeholder: "any" }, "Such as pump-*")),
+    input("Networks", "network", { placeholder: "any" }, "Such as 10.0.0.0/8"),
+    preview);
+  const showRule = () => fill(preview, ruleOf(valuesIn(fields)));
+  fields.addEventListener("input", showRule);
+  openDialog({ title: "Add a rule", action: "Add to draft" }, fields, async (values) => {
+    if (values.actions !== "connect" && !values.filter) throw new Error("enter a topic filter");
+    onAdded(withRule(text, ruleOf(values)));
+  });
+  showRule();
+}
+
+export const ruleSyntax = () => disclosure("How to write rules",
+  codeBlock([
+    "default deny", "deny connect client=test-*", "allow publish,subscribe devices/%c/#",
+    "allow subscribe plant/# user=ann,bob network=10.0.0.0/8",
+  ].join("\n")),
+  el("p", {}, withCode("The first rule that matches decides, and otherwise `default`. The "
+    + "conditions are `user=`, `client=`, `tenant=`, `network=`, `qos=` and `retain=`. In a "
+    + "filter, `%c`, `%u` and `%t` stand for the client ID, the user and the tenant.")),
+  el("p", {}, "The node's rule file, the rules for all tenants and the tenant's own rules must all "
+    + "allow an action."));

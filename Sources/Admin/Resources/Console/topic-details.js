@@ -1,0 +1,134 @@
+// The chosen level of the live topic tree: its last message, a chart of its numbers, its history.
+
+import { el, fill } from "./dom.js";
+import { bytes, compact, count, moment } from "./format.js";
+import { button } from "./forms.js";
+import { isInUse } from "./live.js";
+import { deleteRetainedButton } from "./page-retained.js";
+import { parseJSON, payloadPreview, PayloadView } from "./payload.js";
+import { askToPublish } from "./publish.js";
+import { table } from "./table.js";
+import { TimeChart } from "./time-chart.js";
+import { copyButton } from "./transfer.js";
+import { badge, card, clientLink, facts, linkButton, mono, stack } from "./widgets.js";
+
+const historyRowsMax = 20;
+const plottedFieldsMax = 32;
+const fieldDepthMax = 4;
+
+/** @typedef {{time: number, numbers: Map<string, number>}} Reading */
+
+/** @type {Column<TopicMessage>[]} */
+const historyColumns = [
+  ["Time", (message) => moment(message.time), "nowrap"],
+  ["Payload", payloadPreview, "wide"],
+];
+
+/** @type {WeakMap<TopicMessage, Reading>} */
+const readings = new WeakMap();
+
+/**
+ * The numbers in a payload, by their path in its JSON.
+ * @param {TopicMessage} message
+ */
+function readingOf(message) {
+  const known = readings.get(message);
+  if (known) return known;
+  /** @type {Reading} */
+  const reading = { time: message.time ?? 0, numbers: new Map() };
+  /**
+   * @param {unknown} value
+   * @param {string[]} path
+   */
+  function visit(value, path) {
+    if (reading.numbers.size >= plottedFieldsMax || path.length > fieldDepthMax) return;
+    if (Number.isFinite(value)) reading.numbers.set(path.join(".") || "value", Number(value));
+    if (!(value instanceof Object)) return;
+    for (const [name, member] of Object.entries(value)) visit(member, [...path, name]);
+  }
+  visit(parseJSON(message.payload), []);
+  readings.set(message, reading);
+  return reading;
+}
+
+/**
+ * A chart of one number of a topic's payloads, which is hidden while there is nothing to draw.
+ * @param {TopicMessage[]} history
+ * @param {AbortSignal} signal
+ */
+function valueChart(history, signal) {
+  const chooser = el("select", { "aria-label": "Field", change: update });
+  /** @type {TimeChart<Reading>} */
+  const chart = new TimeChart({
+    title: "Values",
+    format: (value) => (value === undefined ? "–" : String(Number(value.toPrecision(13)))),
+    series: () => [[chooser.value, ({ numbers }) => numbers.get(chooser.value)]],
+  }, signal);
+  chart.element.querySelector("header > .row")?.append(chooser);
+  chart.element.hidden = true;
+
+  function update() {
+    // A retained message may be days old, and would squeeze the watched ones into a point.
+    const samples = history.filter((message) => message.count).map(readingOf);
+    const offered = new Set([...chooser.options].map(({ value }) => value));
+    for (const name of samples.at(-1)?.numbers.keys() ?? []) {
+      if (!offered.has(name) && chooser.length < plottedFieldsMax) {
+        chooser.append(el("option", { value: name }, name));
+      }
+    }
+    chooser.hidden = chooser.length < 2;
+    chart.element.hidden = chooser.length === 0 || samples.length < 2;
+    if (!chart.element.hidden) chart.draw(samples);
+  }
+
+  return { element: chart.element, update };
+}
+
+/**
+ * @param {import("./topic-index.js").TopicIndex} index
+ * @param {import("./topic-index.js").TopicLevel} level
+ * @param {string} tenant
+ * @param {AbortSignal} signal aborts when another level is chosen
+ */
+export function topicDetails(index, level, tenant, signal) {
+  const { topic, history } = level;
+  const [summary, earlier] = [stack(), stack()];
+  const payload = new PayloadView({});
+  const chart = valueChart(history, signal);
+  const remove = deleteRetainedButton(tenant, topic, () => {
+    level.isRetained = false;
+    update();
+  });
+  const actions = el("div", { class: "row compact" },
+    button("Publish here", () => askToPublish(tenant, { topic }), { role: "operator" }),
+    level.hasChildren
+      ? linkButton("topics", { tenant, filter: `${topic}/#` }, "Watch only this")
+      : linkButton("subscriptions", { tenant, topic }, "Subscribers"),
+    copyButton("Copy topic", () => topic), remove);
+  const element = stack(
+    card({ title: mono(topic) }, actions, summary, payload.element), chart.element, earlier);
+  /** @type {TopicMessage | undefined} */
+  let shown;
+
+  function update() {
+    if (isInUse(element)) return;
+    const last = history.at(-1);
+    fill(summary, facts({
+      Topics: level.hasChildren ? count(level.topicCount) : undefined,
+      Messages: `${count(level.messageCount)} seen, ${compact(index.rateOf(level))} per second`,
+      Last: last && [`${moment(last.time)}, QoS ${last.qos}, ${bytes(last.payloadBytes)} `,
+        last.retain && badge("info", "retain")],
+      Publisher: last?.clientID ? clientLink(last.clientID, tenant) : undefined,
+    }));
+    remove.hidden = !level.isRetained;
+    payload.element.hidden = !last;
+    if (!last || last === shown) return;
+    shown = last;
+    payload.show(last);
+    chart.update();
+    fill(earlier, history.length > 1 && card({ title: "History" },
+      table(historyColumns, history.slice(-historyRowsMax).reverse(), "")));
+  }
+
+  return { element, update };
+}
