@@ -3,6 +3,32 @@
 # 3 or more nodes form a cluster. 1 is a single node for trials, which cannot be scaled up.
 # Before you lower the number, let the last pods leave the cluster.
 replicaCount: 3
+# The role of those nodes: `full` also serves clients, and `store` leaves them to the front nodes.
+role: full
+
+# A Deployment of nodes that serve clients and have no volume. Add and remove them at any time.
+front:
+  enabled: false
+  # Ignored with autoscaling.
+  replicaCount: 2
+  # If these are empty, the values of the same names below apply.
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+  autoscaling:
+    enabled: false
+    minReplicas: 2
+    maxReplicas: 12
+    # The targets, in percent of the pod's requests. 0 turns one off.
+    cpuPercent: 70
+    memoryPercent: 60
+    # Needs an adapter that offers the metric apus_connections to Kubernetes.
+    connectionsPerPod: 0
+    # The clients of a removed pod must reconnect, so pods are removed slowly.
+    behavior:
+      scaleDown:
+        stabilizationWindowSeconds: 600
+        policies: [{type: Pods, value: 1, periodSeconds: 120}]
 
 image:
   # Build the image from Packaging/container/Dockerfile and push it to your registry.

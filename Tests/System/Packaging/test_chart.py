@@ -21,6 +21,10 @@ def template(values, *arguments, release="trial", **options):
                input=json.dumps(values), **options)
 
 
+def autoscaled(**values):
+    return {"front": {"enabled": True, "autoscaling": {"enabled": True} | values}}
+
+
 def by_name(rendered, kind):
     return {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(rendered.stdout)
             if entry and entry["kind"] == kind}
@@ -112,6 +116,21 @@ class Release:
                 self.network, self.hosts[ordinal], mounts, environment, self.container["command"])
             self.test.addCleanup(self.pods[ordinal].stop, signal.SIGKILL)
 
+    def start_front(self):
+        """Starts a pod of the Deployment, and returns it with its address once it is ready."""
+        (deployment,) = self.of_kind("Deployment")
+        (container,) = deployment["spec"]["template"]["spec"]["containers"]
+        host, address = self.network.add_host()
+        sources = {"data": new_directory(), "config": self.files}
+        sources["data"].chmod(0o777)
+        environment = {entry["name"]: self.variable(entry, 0) for entry in container["env"]}
+        environment["POD_NAME"] = deployment["metadata"]["name"] + "-5d8f7-xk2pq"
+        mounts = {mount["mountPath"]: sources[mount["name"]] for mount in container["volumeMounts"]}
+        pod = self.image.start(self.network, host, mounts, environment, container["command"])
+        self.test.addCleanup(pod.stop, signal.SIGKILL)
+        pod.wait_for("apus", "health")
+        return pod, address
+
     def delete(self, *ordinals, number=signal.SIGTERM):
         """The pods' DNS records stay until the next `publish_names`, as in a cache."""
         for ordinal in ordinals:
@@ -157,9 +176,49 @@ class ChartTest(unittest.TestCase):
             ({"service": {"plaintext": False}}, "secrets.tls"),
             ({"config": {"cluster": {"join": ["a:1"]}}}, "the chart sets"),
             ({"config": {"listeners": {"kubelet": "off"}}}, "the chart uses"),
+            ({"config": {"cluster": {"role": "front"}}}, "the chart sets"),
+            ({"role": "store"}, "front.enabled"),
+            ({"role": "front"}, "role"),
+            (autoscaled(minReplicas=20), "must not exceed"),
+            (autoscaled(cpuPercent=0, memoryPercent=0), "needs cpuPercent"),
         ]:
             with self.subTest(values):
                 self.assertIn(error, template(values, check=False).stderr)
+
+    def test_clients_reach_only_pods_that_serve_them_and_front_pods_have_their_own_budget(self):
+        self.assertEqual(by_name(template({"front": None, "role": None}), "Deployment"), {})
+        for role, serving in [("full", {"trial-apus", "trial-apus-front"}), ("store", {"trial-apus-front"})]:
+            rendered = template({"role": role, "front": {"enabled": True}})
+            owners = by_name(rendered, "StatefulSet") | by_name(rendered, "Deployment")
+
+            def selected(selector, owners=owners):
+                return {name for name, owner in owners.items()
+                        if selector.items() <= owner["spec"]["template"]["metadata"]["labels"].items()}
+
+            services = {name: selected(one["spec"]["selector"]) for name, one in by_name(rendered, "Service").items()}
+            self.assertEqual(services["trial-apus"], serving)
+            self.assertEqual(services["trial-apus-nodes"], {"trial-apus"})
+            for name, one in [*owners.items(), *by_name(rendered, "PodDisruptionBudget").items()]:
+                self.assertEqual(selected(one["spec"]["selector"]["matchLabels"]), {name})
+
+    def test_autoscaler_owns_the_number_of_front_pods(self):
+        rendered = template(autoscaled(memoryPercent=0, connectionsPerPod=1000000))
+        (scaler,) = by_name(rendered, "HorizontalPodAutoscaler").values()
+        self.assertNotIn("replicas", by_name(rendered, "Deployment")[scaler["spec"]["scaleTargetRef"]["name"]]["spec"])
+        cpu, connections = scaler["spec"]["metrics"]
+        self.assertEqual(cpu["resource"]["name"], "cpu")
+        self.assertEqual(connections["pods"]["target"]["averageValue"], "1000000")
+
+    def test_front_pod_is_replaced_without_an_operator(self):
+        release = Release(self, ANONYMOUS | {"role": "store", "front": {"enabled": True}})
+        release.start(0, 1, 2)
+        pod, address = release.start_front()
+        release.network.subscribe(address, "meter")
+        release.network.publish(address, "meter", "outlasts the pod")
+        pod.stop(signal.SIGKILL)
+        _, address = release.start_front()
+        wait_until(lambda: set(release.members()) == {address, *release.addresses.values()}, "the pod is forgotten")
+        release.network.expect(address, "meter", "outlasts the pod")
 
     def test_upgrade_is_refused_if_it_would_stop_a_second_pod(self):
         for states, pod in [("urr", 0), ("rmr", 1), ("trr", 0), ("rrrur", 3)]:

@@ -4,13 +4,15 @@
 #
 #   pods 0 to 2, no other is ready   cluster.nodes: bootstraps once, when all three agree
 #   pods 0 to 2, another is ready    cluster.join: the cluster exists, so this is a new node
-#   further pods                     cluster.join
+#   further pods, and front pods     cluster.join
 #
 # Neither option lets one pod start a second cluster.
 set -eu
 ordinal=${POD_NAME##*-}
 set -- serve --config /etc/apus/apus.yaml --data /var/lib/apus/data
 [ -z "${POD_ZONE:-}" ] || set -- "$@" --set "cluster.zone=$POD_ZONE"
+[ "${CHART_ROLE:-full}" = full ] || set -- "$@" --set "cluster.role=$CHART_ROLE"
+[ "${CHART_ROLE:-}" != front ] || exec apus "$@" --set "cluster.join=$NODES_DOMAIN:7947"
 
 if [ "$CHART_MODE" = single ]; then
     [ "$ordinal" != 0 ] || exec apus "$@"

@@ -9,8 +9,23 @@ app.kubernetes.io/name: apus
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/* Another name keeps front pods out of the StatefulSet's disruption budget and DNS records. */}}
+{{- define "apus.frontSelector" -}}
+app.kubernetes.io/name: apus-front
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The pods that accept MQTT clients. */}}
+{{- define "apus.clientSelector" -}}
+apus/clients: {{ include "apus.name" . | quote }}
+{{- end }}
+
 {{- define "apus.labels" -}}
 {{ include "apus.selector" . }}
+{{ include "apus.releaseLabels" . }}
+{{- end }}
+
+{{- define "apus.releaseLabels" -}}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
@@ -77,6 +92,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $cluster := .Values.config.cluster | default dict }}
 {{- if or $cluster.nodes $cluster.join .Values.config.dataDirectory }}
 {{- fail "the chart sets cluster.nodes, cluster.join and dataDirectory; remove them from config" }}
+{{- end }}
+{{- if $cluster.role }}
+{{- fail "the chart sets cluster.role; remove it from config, and use role and front.enabled" }}
+{{- end }}
+{{- if and (eq (.Values.role | default "full") "store") (not (.Values.front).enabled) }}
+{{- fail "role is store, so clients could not connect; set front.enabled" }}
 {{- end }}
 {{- if pick (.Values.config.listeners | default dict) "http" "kubelet" }}
 {{- fail "the chart uses listeners.http and listeners.kubelet; for TLS or a proxy, add another listener with kind: http" }}

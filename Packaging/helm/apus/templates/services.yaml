@@ -13,7 +13,11 @@ spec:
   {{- if ne .Values.service.type "ClusterIP" }}
   externalTrafficPolicy: {{ .Values.service.externalTrafficPolicy }}
   {{- end }}
+  {{- if (.Values.front).enabled }}
+  selector: {{- include "apus.clientSelector" . | nindent 4 }}
+  {{- else }}
   selector: {{- include "apus.selector" . | nindent 4 }}
+  {{- end }}
   ports:
     {{- if .Values.service.plaintext }}
     - {name: mqtt, port: 1883, targetPort: mqtt}
