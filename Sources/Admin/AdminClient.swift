@@ -103,16 +103,8 @@ extension Problem {
         case .nodeDead:
             self.init(
                 .conflict, code, "the node is down; use `node evict`, not `node leave`")
-        case .nodeLast:
-            self.init(
-                .conflict, code,
-                "this is the last live node that stores data, or the last that serves clients; no "
-                    + "other node could take over")
-        case .clusterExists:
-            self.init(
-                .conflict, code,
-                "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes, "
-                    + "or is a front node, which can only join one")
+        case .nodeLast: self.init(.conflict, code, Self.lastNodeText)
+        case .clusterExists: self.init(.conflict, code, Self.clusterExistsText)
         case .nodeNeeded:
             self.init(
                 .conflict, code,
@@ -153,6 +145,13 @@ extension Problem {
         case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
         }
     }
+
+    private static let lastNodeText =
+        "this is the last live node that stores data, or the last that serves clients; no other "
+        + "node could take over"
+    private static let clusterExistsText =
+        "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes, or "
+        + "is a front node, which can only join one"
 
     private static func forbidden(_ code: String, by setting: String) -> Problem {
         Problem(.unprocessableContent, code, "the tenant's setting \(setting) does not allow it")

@@ -244,8 +244,8 @@ extension NodeOptions {
             throw StoreError(
                 .foreign, directory.path,
                 "holds data of another cluster and cannot bootstrap this one: start with an empty "
-                    + "directory, or without cluster.nodes. Empty nodes can then join this one with "
-                    + "cluster.join")
+                    + "directory, or without cluster.nodes. Empty nodes can then join this one "
+                    + "with cluster.join")
         }
         return .willing
     }

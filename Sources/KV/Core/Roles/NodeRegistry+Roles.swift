@@ -65,8 +65,8 @@ extension NodeRegistry {
 
     // MARK: Changes
 
-    /// `replicas` are the nodes in the Raft group of `system`. Their IDs are not reused, because its
-    /// leader would expect the new node to have the old one's log.
+    /// `replicas` are the nodes in the Raft group of `system`. Their IDs are not reused, because
+    /// its leader would expect the new node to have the old one's log.
     mutating func admitFront(
         _ request: FrontRequest, _ address: ListenAddress, at position: UInt64, time: WallTime,
         replicas: [NodeID]

@@ -4,7 +4,7 @@ package enum RoleLimits {
     package static let frontNodesMax = RangeLimits.replicasMax / 2
     /// The most admissions that one worker has proposed at a time. Further nodes ask again.
     package static let openAdmissionsMax = 64
-    /// An admitted node whose epoch has not begun is forgotten once it is unreachable for this long.
+    /// An admitted node whose epoch has not begun is forgotten after this long out of reach.
     package static let joinSilenceMax = Duration.seconds(10)
     /// A front node that has been unable to serve for this long joins again. The cluster may have
     /// forgotten it and moved to other addresses.
