@@ -161,6 +161,9 @@ static const apus_text_file console_files[] = {
     {"publish.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/publish.js" suffix(, 0)
     }},
+    {"rebalance.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/rebalance.js" suffix(, 0)
+    }},
     {"rule-builder.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/rule-builder.js" suffix(, 0)
     }},

@@ -41,7 +41,8 @@ class ConsoleTest(harness.ClusterTest):
         return self.browser
 
     def visit(self, page):
-        self.browser.run("history.pushState(null, '', arguments[0]); dispatchEvent(new Event('hashchange'))", f"#/{page}")
+        self.browser.run(
+            "history.pushState(null, '', arguments[0]); dispatchEvent(new Event('hashchange'))", f"#/{page}")
         self.browser.settle()
         return self.browser
 

@@ -8,6 +8,7 @@ import { button } from "./forms.js";
 import { HistoryCharts } from "./history-charts.js";
 import { live } from "./live.js";
 import { clusterHealth, dot, loadNodes, nodeName, nodeState } from "./nodes.js";
+import { rebalanceCard } from "./rebalance.js";
 import { confirmChange } from "./toast.js";
 import { card, facts, grid, link, meter, mono, muted, notice, stack } from "./widgets.js";
 
@@ -27,13 +28,16 @@ async function loadCluster() {
 
 /** @param {PageContext} context */
 export function clusterPage({ signal }) {
+  const rebalance = stack();
   return [
     live(signal, loadCluster, (cluster) => {
       const { nodes } = cluster.list;
+      if (nodes.length > 1 && !rebalance.hasChildNodes()) fill(rebalance, rebalanceCard(signal));
       return [
         clusterHealth(cluster.list), grid("nodes", nodes.map((node) => nodeCard(node, cluster))),
       ];
     }),
+    rebalance,
   ];
 }
 

@@ -88,6 +88,13 @@ interface ClusterNode {
 interface NodeList {
   nodes: ClusterNode[]; toleratedFailures: number; brokenLinks: { from: number; to: number }[];
 }
+interface RebalancedNode extends FromNode {
+  clientsBefore: number; clients: number; target: number; isShedding: boolean;
+}
+interface Rebalance {
+  state: "running" | "completed" | "stopped" | "incomplete"; detail: string; startedAt: number;
+  endedAt?: number; planned: number; disconnected: number; atRisk: number; nodes: RebalancedNode[];
+}
 interface KeyRange {
   id: string; store: string; leader?: number; voters: number[]; livingVoters: number;
   hasMajority: boolean; bytes?: number; load?: number;
