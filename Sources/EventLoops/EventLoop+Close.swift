@@ -181,8 +181,6 @@ extension EventLoop {
         case .receiveEnded(let id, _), .sent(let id, _), .cancelEnded(let id),
             .connecting(let id), .receivable(let id):
             if table.find(id) != nil { operationEnded(id.index) }
-        case .accepted(_, let result):
-            if result >= 0 { System.close(result) }
         case .written(let result): completeWrite(result)
         case .ready, .acceptable, .datagrams, .woken, .nothing: break
         }
