@@ -182,7 +182,7 @@ extension EventLoop {
             .connecting(let id), .receivable(let id):
             if table.find(id) != nil { operationEnded(id.index) }
         case .written(let result): completeWrite(result)
-        case .ready, .acceptable, .datagrams, .woken, .nothing: break
+        case .ready, .acceptable, .listenerPolled, .datagrams, .woken, .nothing: break
         }
     }
 }
