@@ -70,6 +70,13 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/System/En
 	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: rebalance-test
+rebalance-test: ## rebalance 3,000 clients behind HAProxy, and simulate 400 disturbed rebalances
+	Packaging/install-deps.sh --haproxy
+	REBALANCE_CLIENTS=3000 $(MAKE) end-to-end FILTER=test_rebalance.py
+	$(call build,simulate)
+	$(PROGRAMS)/simulate rebalance 1 400
+
 .PHONY: connector-outages
 connector-outages: ## run every kind of sink and source through outages and kills [OUTAGE_SECONDS=60]
 	Packaging/install-deps.sh --connectors

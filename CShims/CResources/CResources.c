@@ -23,6 +23,7 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/keys.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/versions.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/cluster.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/rebalance.json" suffix(, 0, )
 };
 
 apus_resource apus_openapi_fragments(void) {

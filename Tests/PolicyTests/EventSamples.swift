@@ -146,6 +146,8 @@ let eventSamples: [(name: String, event: Event)] = [
     ("SUBSCRIBER_ISOLATED", .session(.subscriberIsolated(seconds: 1))),
     ("LINK_BROKEN", .node(.cluster(.linkBroken(from: member, to: member, excluded: [member])))),
     ("LINK_RESTORED", .node(.cluster(.linkRestored(from: member, to: member)))),
+    ("REBALANCE", .node(.cluster(.rebalance(state: "x", disconnected: 1, atRisk: 1, detail: "x")))),
+    ("FLAPPING_BANNED", .session(.flappingBanned(seconds: 1))),
 ]
 
 private let member = ClusterEvent.Member(id: 1, name: "x", address: "x")

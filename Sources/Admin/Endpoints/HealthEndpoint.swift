@@ -81,6 +81,9 @@ enum HealthEndpoint {
         if health.view.isCatchingUp {
             reasons.append(("catchingUp", "the node's replicas are behind their leaders"))
         }
+        if health.isShedding {
+            reasons.append(("rebalancing", "the node is moving clients to emptier nodes"))
+        }
         if health.isDiskFull {
             reasons.append(("diskFull", "the node refuses messages that it would have to store"))
         }

@@ -36,6 +36,7 @@ package enum RouteTable {
         PresplitEndpoint.routes,
         VerificationEndpoint.routes,
         BalancerEndpoint.routes,
+        RebalanceEndpoint.routes,
         ReplicaEndpoint.routes,
         VersionEndpoint.routes,
         RecoveryEndpoint.routes,

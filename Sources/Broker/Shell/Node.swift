@@ -365,6 +365,7 @@ extension NodeOptions {
         options.name = name
         options.versions = versions
         options.peerDirectory = peerDirectory
+        options.configurationStore = configurationStore
         return Worker(
             port: port,
             options: options,

@@ -173,6 +173,10 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Between the loops of one node: see `HomeMoveMessage`.
     case homeMove = 125
 
+    /// Worker to worker, from `ClusterVersion.isolation` on: `RebalanceMessage` and `FlapReport`.
+    case rebalance = 160
+    case flapping = 161
+
     /// Whether only the leader handles this kind. Any other replica forwards it.
     package var isForLeader: Bool {
         self == .inboxCredit || self == .groupCredit || self == .ownerReleased

@@ -11,6 +11,8 @@ import Simulation
 //                          NODES nodes that store data, and front nodes. No outages follow.
 //   simulate outages SEED [COUNT [NODES]]
 //                          Only the long outages of `OutageRun`.
+//   simulate rebalance SEED [COUNT]
+//                          Only `RebalanceSimulation`.
 // A run is deterministic for a given seed.
 
 let mode = CommandLine.arguments.dropFirst().first
@@ -39,7 +41,9 @@ func passes(_ command: String, _ run: () -> SimulationReport) -> Bool {
 
 for seed in first..<(first + count) {
     var results: [Bool] = []
-    if mode != "outages" {
+    if mode == "rebalance" {
+        results.append(passes("rebalance \(seed)") { RebalanceSimulation(seed: seed).run() })
+    } else if mode != "outages" {
         let name = options.hasRoles ? "roles" : "cluster"
         let command = isCluster ? "\(name) \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
         results.append(passes(command) { SimulationRun(seed: seed, options).run() })

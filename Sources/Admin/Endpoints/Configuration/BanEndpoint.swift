@@ -72,6 +72,7 @@ enum BanEndpoint {
         let expiresAt: UInt64?
         let reason: String?
         let locked: Bool?
+        let flapping: JSONValue?
         let revision: UInt64
         var warnings: [String]?
 
@@ -86,6 +87,9 @@ enum BanEndpoint {
             expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
             reason = ban.reason.isEmpty ? nil : ban.reason
             locked = ban.isLocked ? true : nil
+            flapping = ban.origin.map {
+                .fields(["user": .text($0.user), "address": .nonEmpty($0.address)])
+            }
             self.revision = revision
         }
     }

@@ -19,6 +19,8 @@ final class AdminHandler<Port: WorkerPort> {
     var forwarded = ForwardedRequestTable()
     var pushes = ConnectorPushes()
     var failedBatches = FailedBatches()
+    var rebalance = RebalanceParts()
+    var flaps = FlapCounter()
 
     var worker: Worker<Port> {
         guard let owner else { invariantFailed("the admin handler has no worker") }
@@ -80,6 +82,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .data(let request): carryOut(request, ticket)
         case .diagnostic(let request): carryOut(request, ticket)
         case .backup(let request): carryOut(request, ticket)
+        case .rebalance(let request): carryOut(request, ticket)
         case .connector(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
@@ -128,6 +131,7 @@ final class AdminHandler<Port: WorkerPort> {
         if completion.status != .done, case .route(let change) = task.step {
             worker.retryIntentsLater(change.intents)
         }
+        if completion.status != .done, case .flappingBan = task.step { return }
         switch completion.status {
         case .done: break
         case .unavailable: return respond(task.ticket, .refused(.unavailable))
@@ -138,6 +142,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .retainedList(let position, let isWildcard):
             respond(ticket, Self.retainedPage(position, isWildcard: isWildcard, result))
         case .configuration: configurationChanged(ticket, result)
+        case .flappingBan(let report): flappingBanProposed(report, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
         case .storedSessions: storedListed(ticket, result)

@@ -150,6 +150,8 @@ package struct WorkerHealth: Equatable, Sendable {
     package var obstacles: [String] = []
     /// Whether the node refuses the messages that it would have to store.
     package var isDiskFull = false
+    /// Whether a rebalance keeps new clients away. Set only by the first worker.
+    package var isShedding = false
     package var view = ClusterView()
 
     package init(worker: WorkerIndex) { self.worker = worker }
@@ -164,6 +166,7 @@ package struct WorkerHealth: Equatable, Sendable {
         writer.append(list: leaderless) { $0.append(text: $1) }
         writer.append(list: obstacles) { $0.append(text: $1) }
         writer.append(flag: isDiskFull)
+        writer.append(flag: isShedding)
         view.encode(into: &writer)
     }
 
@@ -181,6 +184,7 @@ package struct WorkerHealth: Equatable, Sendable {
             try reader.text(bytes)
         }
         isDiskFull = try reader.flag(bytes)
+        isShedding = try reader.flag(bytes)
         view = try ClusterView(bytes, reader: &reader)
     }
 }

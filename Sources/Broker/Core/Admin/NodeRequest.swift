@@ -51,6 +51,7 @@ package enum NodeRequest: Equatable, Sendable {
     case diagnostic(DiagnosticRequest)
     case backup(BackupRequest)
     case connector(ConnectorRequest)
+    case rebalance(RebalanceRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -177,6 +178,7 @@ extension NodeRequest {
         case changeRange, balancer, pauseBalancer, replicaCounts, setVoters
         case changeConfiguration = 100
         case connector = 110
+        case rebalance = 120
     }
 
     private var kind: Kind {
@@ -196,6 +198,7 @@ extension NodeRequest {
         case .diagnostic: .diagnostic
         case .backup: .backup
         case .connector: .connector
+        case .rebalance: .rebalance
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -255,6 +258,7 @@ extension NodeRequest {
         case .data(let request): request.encode(into: &writer)
         case .diagnostic(let request): request.encode(into: &writer)
         case .backup(let request): request.encode(into: &writer)
+        case .rebalance(let request): request.encode(into: &writer)
         case .connector(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
@@ -342,6 +346,7 @@ extension NodeRequest {
         case .data: .data(try DataRequest(bytes, &reader))
         case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
         case .backup: .backup(try BackupRequest(bytes, &reader))
+        case .rebalance: .rebalance(try RebalanceRequest(bytes, &reader))
         case .connector: .connector(try ConnectorRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))

@@ -20,7 +20,8 @@ enum FencedMail {
         } else if kind == .inboxUnlogged, (try? MachineMessage(body, reader: &reader)) != nil {
             self = reader.isAtEnd ? .ignored : .lost
         } else {
-            self = .handled
+            // A node that was cut off must not end a rebalance that the others have continued.
+            self = kind == .rebalance ? .ignored : .handled
         }
     }
 }

@@ -9,6 +9,8 @@ struct SessionWill {
     private var hasAssignedID = false
     /// The node is closing the connection for a shutdown or a drain.
     private(set) var isClosedByDrain = false
+    /// A rebalance is closing the connection. No setting discards or hastens such a will.
+    private(set) var isMoved = false
 
     mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
         self.message = message
@@ -19,10 +21,12 @@ struct SessionWill {
 
     mutating func recordDrain() { isClosedByDrain = true }
 
-    /// The number of seconds to postpone the will because this node is shutting down or draining; 0
+    mutating func recordMove() { isMoved = true }
+
+    /// The number of seconds to postpone the will because of a shutdown, a drain or a rebalance; 0
     /// if the will is not postponed. `keepAlive` is in seconds.
     func postponement(keepAlive: UInt16, isStored: Bool) -> UInt16 {
-        guard isClosedByDrain, message != nil else { return 0 }
+        guard isClosedByDrain || isMoved, message != nil else { return 0 }
         // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
         // could be published after its return.
         if hasAssignedID, !isStored { return 0 }

@@ -33,6 +33,7 @@ extension Worker {
             event
         }
         raiseDisconnected(session, event, because: cause)
+        admin.countDisconnect(session, event)
         leave(session)
         output.settle(session)
         output.tracer?.closing(session, event, cause)
@@ -136,6 +137,7 @@ extension Worker {
                     : .channel(.channelError(cause: cause.text))
             }
         raiseDisconnected(session, event)
+        admin.countDisconnect(session, event)
         output.tracer?.closing(session, event, nil)
         func reportRefusal(_ cause: EventCause) {
             report(event.kind, session, because: cause) { event }
@@ -218,6 +220,7 @@ extension Worker {
             sentThrough: stored?.sentThrough ?? 0)
         if command.reason == .connectionLost, let cold = session.pointee.cold,
             tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
+                || cold.will.isMoved
         {
             command.postponeWillSeconds = cold.will.postponement(
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored)

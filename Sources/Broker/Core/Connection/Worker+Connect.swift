@@ -118,6 +118,7 @@ extension Worker {
     /// Continues a CONNECT after the access rules have allowed the client to connect.
     func admitted(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
+        if overload.limits.redirectAbovePercent > 0, admin.redirects(packet, session) { return }
         if let resource = tenants.takeConnection(session, now: now) {
             refuseConnect(
                 session,
@@ -171,6 +172,8 @@ extension Worker {
         cold.authentication.keepMethod(of: packet)
         let isStored = cold.handshake.expirySeconds > 0
         if isStored { session.pointee.flags.insert(.hasExpiry) }
+        let lasts = cold.handshake.expirySeconds >= RebalanceLimits.safeExpirySeconds
+        if lasts, !packet.clientID.isEmpty { session.pointee.flags.insert(.outlastsMove) }
         session.pointee.agreed.clientReceiveMaximum = packet.properties.receiveMaximum
         session.pointee.agreed.asksForExpiry = packet.properties.sessionExpiryInterval > 0
         session.pointee.windows = InflightWindows(

@@ -56,7 +56,7 @@ extension Worker {
             }
             disconnect(
                 session, .sessionTakenOver,
-                .disconnect(.kicked(kicker: "another connection")),
+                .disconnect(.takenOver),
                 because: EventCause("taken over: another connection uses the same client id"))
         case .slowConsumer: disconnectSlowConsumer(session, because: .publisherTimedOut)
         case .queueFull: disconnectSlowConsumer(session, because: DropReason.overflow.cause)

@@ -29,6 +29,8 @@ package struct NodeLimits: Equatable, Sendable {
     package var queuedBytesMax: Int?
     /// The number of clients disconnected per second when the node stops.
     package var disconnectRate = 5_000
+    /// How far above the mean number of clients the node redirects new ones; 0 for never.
+    package var redirectAbovePercent = 0
 
     package init() {}
 
@@ -48,6 +50,7 @@ package struct NodeLimits: Equatable, Sendable {
         diskReserve = configuration.cluster.role.storesData ? limits.diskReserve : 0
         queuedBytesMax = limits.queuedBytes
         disconnectRate = configuration.shutdown.disconnectRate
+        redirectAbovePercent = configuration.cluster.redirectAbovePercent
     }
 
     /// The connection count from which new connections are closed right after accept. Connections

@@ -48,6 +48,7 @@ package final class NodeLoad: Sendable {
     private let cells = AtomicCells(count: Cell.allCases.count)
     private let connects = SharedBucket()
     let drainDisconnects = SharedBucket()
+    let redirected = RedirectedClients()
     /// Shared by the `LargePacketGate` of every loop: the bytes reserved, and the number of waiting
     /// connections.
     let largePacketCells = AtomicCells(count: 2)

@@ -9,7 +9,7 @@ struct LocalSessionTable: ~Copyable {
     private var slab = Slab<Session>()
     /// The generation of the session in each cell of the slab; 0 for a free cell.
     private var generations: [UInt32] = []
-    private var nextGeneration: UInt32
+    private(set) var nextGeneration: UInt32
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
     private var coldStateCount = 0

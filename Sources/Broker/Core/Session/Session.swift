@@ -104,6 +104,9 @@ struct Session: ~Copyable {
         static let metersFanOut = Flags(rawValue: 1 << 22)
         /// The session was granted an expiry interval above 0.
         static let hasExpiry = Flags(rawValue: 1 << 23)
+        /// The client can resume its session after a rebalance: it has chosen its ID, and the
+        /// expiry interval is at least `RebalanceLimits.safeExpirySeconds`.
+        static let outlastsMove = Flags(rawValue: 1 << 29)
         /// No messages are written until the connection's bandwidth limit has tokens again.
         static let outputHeld = Flags(rawValue: 1 << 24)
         /// Retained messages are being replayed to the session; see `Worker.replays`.

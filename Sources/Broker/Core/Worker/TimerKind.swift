@@ -42,4 +42,7 @@ enum TimerKind: UInt32 {
     case delayReview = 37
     /// A connection may have missed the notice that the will before it has been published.
     case earlierWill = 40
+    /// The next tick of a rebalance, and the next slice of its search for clients.
+    case rebalance = 41
+    case shed = 42
 }

@@ -35,6 +35,8 @@ package struct WorkerOptions: Sendable {
     /// The cluster versions that this node registers. If nil, the cluster has no active version.
     package var versions: VersionRange?
     package var peerDirectory = PeerDirectory()
+    /// If nil, no client is banned for flapping.
+    package var configurationStore: ConfigurationStore?
 
     package init(
         address: WorkerAddress, epoch: LivenessEpoch, seed: UInt64, tenants: TenantStore,

@@ -225,7 +225,7 @@ package final class InboxMachine: RangeMachine {
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
-                .isolation:
+                .isolation, .rebalance, .flapping:
                 break
             }
         }

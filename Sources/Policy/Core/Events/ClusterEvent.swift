@@ -60,6 +60,8 @@ public enum ClusterEvent: Equatable, Sendable {
     /// Both nodes run, but `to` does not hear `from`. The `excluded` nodes serve no clients.
     case linkBroken(from: Member, to: Member, excluded: [Member])
     case linkRestored(from: Member, to: Member)
+    /// A rebalance has started or ended. `atRisk` clients may have missed messages.
+    case rebalance(state: String, disconnected: Int, atRisk: Int, detail: String)
 
     var described: EventDescription {
         switch self {
@@ -88,6 +90,14 @@ public enum ClusterEvent: Equatable, Sendable {
                 [
                     ("from", .text(from.summary)), ("to", .text(to.summary)),
                     ("excluded", .list(excluded.map(\.summary))),
+                ]
+            )
+        case .rebalance(let state, let disconnected, let atRisk, let detail):
+            (
+                .rebalance,
+                [
+                    ("state", .text(state)), ("disconnected", .number(disconnected)),
+                    ("atRisk", .number(atRisk)), ("detail", .text(detail)),
                 ]
             )
         case .linkRestored(let from, let to):

@@ -76,6 +76,7 @@ extension AccessEvent {
 extension SessionEvent {
     fileprivate var cause: EventCause? {
         switch self {
+        case .flappingBanned: EventCause("the client disconnects too often", "FlappingDisconnects")
         case .overflowed: DropReason.overflow.cause
         case .outOfTenantResource(let resource): resource.cause
         case .expired:

@@ -139,4 +139,6 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case subscriberIsolated
     case linkBroken
     case linkRestored
+    case rebalance
+    case flappingBanned
 }

@@ -168,6 +168,8 @@ package enum EventTable {
         row(.subscriberIsolated, "SUBSCRIBER_ISOLATED", .session, .warning),
         row(.linkBroken, "LINK_BROKEN", .node, .error),
         row(.linkRestored, "LINK_RESTORED", .node, .warning),
+        row(.rebalance, "REBALANCE", .node, .notice),
+        row(.flappingBanned, "FLAPPING_BANNED", .session, .notice),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -18,9 +18,12 @@ public enum SessionEvent: Equatable, Sendable {
     /// A subscriber has used up its budget for delaying other subscribers. For `seconds` it loses
     /// messages instead of slowing its publishers.
     case subscriberIsolated(seconds: Int)
+    /// The client has disconnected too often, and is banned for this long.
+    case flappingBanned(seconds: Int)
 
     var described: EventDescription {
         switch self {
+        case .flappingBanned(let seconds): (.flappingBanned, [("seconds", .number(seconds))])
         case .overflowed(let isOldest, let dropCount):
             (.overflowed, [("isOldest", .flag(isOldest)), ("dropCount", .number(dropCount))])
         case .outOfTenantResource(let resource):

@@ -109,6 +109,8 @@ package struct Configuration: Equatable, Sendable {
         /// The address advertised to clients, which must lead to this node only. Empty if none is
         /// advertised.
         package var clientAddress = ""
+        /// 0 means that a full node redirects no CONNECT.
+        package var redirectAbovePercent = 0
         /// The path of the cluster key file, or empty if there is none.
         package var keyFile = ""
         package var isInsecure = false

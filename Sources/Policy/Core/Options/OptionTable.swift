@@ -77,8 +77,14 @@ package enum OptionTable {
             "cluster.clientAddress", \.cluster.clientAddress, "a host with an optional port",
             .restart,
             "The address advertised to clients, which must lead to this node only. Other nodes "
-                + "redirect their MQTT 5 clients to it when they stop (Server Reference)."
+                + "redirect their MQTT 5 clients to it when they stop or rebalance "
+                + "(Server Reference)."
         ) { Configuration.Cluster.isClientAddress($0) },
+        .integer(
+            "cluster.redirectAbovePercent", \.cluster.redirectAbovePercent, 0...1_000,
+            zero: "never", .reload,
+            "While this node has this many percent more clients than the mean, it redirects each "
+                + "new MQTT 5 client once to the `cluster.clientAddress` of an emptier node."),
         .text(
             "cluster.keyFile", \.cluster.keyFile, "a path", .restart,
             "File with a shared secret of at least 32 random bytes, which authenticates and "

@@ -4,7 +4,8 @@ import Base
 ///
 /// ```
 ///   name:   1 | client ID      2 | user      3 | prefix length u8 (of 128) | address, 16 bytes
-///   value:  until u64 (milliseconds since 1970) | 1 (only if locked) | reason
+///   value:  until u64 (milliseconds since 1970) | 1 (only if locked)
+///           | 2 and a BanOrigin (only for flapping) | reason
 /// ```
 package struct StoredBan: StoredRecord {
     /// What a ban applies to. A single address is a network with the longest prefix.
@@ -16,8 +17,9 @@ package struct StoredBan: StoredRecord {
     }
 
     package static let kind = StoredKind.ban
-    /// A control character, with which no reason begins.
+    /// Control characters, with which no reason begins.
     private static let lockMark: UInt8 = 1
+    private static let originMark: UInt8 = 2
 
     /// Nil if the ban applies to the clients of every tenant.
     package var tenant: TenantName?
@@ -27,6 +29,8 @@ package struct StoredBan: StoredRecord {
     package var reason: String
     /// Whether the tenant's own keys cannot change the ban. Needs cluster version 3.
     package var isLocked = false
+    /// Set if the broker has made the ban for flapping. Needs cluster version 3.
+    package var origin: BanOrigin?
 
     package init(
         tenant: TenantName?, target: Target, until: WallTime = .distantFuture, reason: String = ""
@@ -59,16 +63,23 @@ package struct StoredBan: StoredRecord {
     }
 
     package var value: [UInt8] {
-        until.milliseconds.bigEndianBytes + (isLocked ? [Self.lockMark] : []) + Array(reason.utf8)
+        var bytes = until.milliseconds.bigEndianBytes
+        if isLocked { bytes.append(Self.lockMark) }
+        if let origin { bytes += [Self.originMark] + origin.bytes }
+        return bytes + reason.utf8
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
         guard let target = Target(bytes: key.name), value.count >= 8 else { return nil }
-        let isLocked = value.dropFirst(8).first == Self.lockMark
-        self.init(
-            tenant: key.tenant, target: target, until: Self.until(of: value[...]),
-            reason: String(decoding: value.dropFirst(isLocked ? 9 : 8), as: UTF8.self))
-        self.isLocked = isLocked
+        self.init(tenant: key.tenant, target: target, until: Self.until(of: value[...]))
+        isLocked = value.dropFirst(8).first == Self.lockMark
+        var rest = value.dropFirst(isLocked ? 9 : 8)
+        if rest.first == Self.originMark {
+            rest.removeFirst()
+            guard let origin = BanOrigin.take(from: &rest) else { return nil }
+            self.origin = origin
+        }
+        reason = String(decoding: rest, as: UTF8.self)
     }
 
     /// Reads the expiry time from an encoded value.

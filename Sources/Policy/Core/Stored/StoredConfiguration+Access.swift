@@ -15,10 +15,16 @@ extension StoredConfiguration {
         guard self[.ban].count > 0 else { return false }
         let names = [client.user] + client.qualifiedNames.map(\.text)
         return [nil, client.tenant].contains { tenant in
-            bans(.client(client.clientID), in: tenant, now)
+            bansID(of: client, in: tenant, now)
                 || names.contains { bans(.user($0), in: tenant, now) }
                 || bans(client.address, in: tenant, now)
         }
+    }
+
+    private func bansID(of client: ClientIdentity, in tenant: TenantName?, _ now: WallTime) -> Bool
+    {
+        bans(.client(client.clientID), in: tenant, now)
+            && ban(.client(client.clientID), in: tenant)?.record.origin?.matches(client) != false
     }
 
     private func bans(_ target: StoredBan.Target, in tenant: TenantName?, _ now: WallTime) -> Bool {

@@ -80,7 +80,9 @@ extension StoredConfiguration {
         case .tenant: change.value == nil
         case .user: self[.user][key].map { $0.recordValue != change.value?[...] } ?? false
         case .rules: true
-        case .ban: change.value != nil
+        // Clients cause flapping bans, and must not be able to cause a scan of all connections.
+        case .ban:
+            change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
         case .apiKey, .connector: false
         }
     }

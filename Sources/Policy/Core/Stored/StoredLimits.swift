@@ -7,6 +7,8 @@ package enum StoredLimits {
     package static let nameBytesMax = 1_024
     /// The longest reason of a ban, in bytes.
     package static let reasonBytesMax = 256
+    /// A tenant with this many bans gets none for flapping, which leaves room for its operators'.
+    package static let flappingBansMax = 10_000
     /// The largest rule set of the cluster, and of one tenant, in bytes.
     package static let clusterRulesBytesMax = 8 << 20
     package static let tenantRulesBytesMax = 1 << 20

@@ -190,4 +190,17 @@ let apusSettingRows: [SettingRow] = [
         141, "WriteTimeoutSeconds", .number(\.writeTimeoutSeconds, 1...86_400, unlimited: 0),
         .seconds, .nextPacket,
         "How long a client may stop reading its socket before it is disconnected."),
+    SettingRow(
+        190, "FlappingDisconnects", .number(\.flappingDisconnects, 2...10_000, unlimited: 0),
+        .none, .nextPacket,
+        "Ban a client that disconnects this often within `FlappingWindowSeconds`, on whichever "
+            + "nodes. Disconnects that the broker causes do not count."),
+    SettingRow(
+        191, "FlappingWindowSeconds", .number(\.flappingWindowSeconds, 1...3_600, unlimited: nil),
+        .seconds, .nextPacket,
+        "How long a client's disconnects are counted, from the first one."),
+    SettingRow(
+        192, "FlappingBanSeconds", .number(\.flappingBanSeconds, 1...604_800, unlimited: nil),
+        .seconds, .nextPacket,
+        "How long a flapping client is banned (reason code 0x8A; MQTT 3.x: 0x05)."),
 ]

@@ -132,6 +132,11 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainMatchBytesPerSecond = 0
     package var totalStoredRecordBytes = 256 << 20
 
+    // Bans for flapping. 0 disconnects means off.
+    package var flappingDisconnects = 0
+    package var flappingWindowSeconds = 60
+    package var flappingBanSeconds = 300
+
     // Declared last because they are large and rarely read.
     package var essentialSubscribers = EssentialSubscribers()
     package var clusterWideGroups = GroupNames()

@@ -57,7 +57,7 @@ package struct AccessInspector: Sendable {
 
     package func storedBans(of client: ClientIdentity, _ now: WallTime) -> [StoredBan] {
         let stored = store.snapshot
-        guard stored.bans(client, now) else { return [] }
+        guard stored.count(of: .ban) > 0 else { return [] }
         var targets: [StoredBan.Target] = [.client(client.clientID), .user(client.user)]
         targets += client.qualifiedNames.map { .user($0.text) }
         if let address = client.address {
@@ -66,7 +66,8 @@ package struct AccessInspector: Sendable {
             }
         }
         return [client.tenant, nil].flatMap { tenant in
-            targets.compactMap { stored.ban($0, in: tenant)?.record }.filter { now < $0.until }
+            targets.compactMap { stored.ban($0, in: tenant)?.record }
+                .filter { now < $0.until && $0.origin?.mayMatch(client) != false }
         }
     }
 

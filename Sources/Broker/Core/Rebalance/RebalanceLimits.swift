@@ -1,0 +1,33 @@
+/// The limits and periods of a rebalance.
+package enum RebalanceLimits {
+    package static let rates = 1...10_000
+    package static let tolerances = 1...100
+    package static let delays = 0...600
+
+    /// How often the coordinator sends the run to every node.
+    static let tickMilliseconds = 200
+    /// A node sheds, and is not ready, for this long after it last heard the coordinator.
+    static let lease = Duration.seconds(5)
+    /// A coordinator that is silent for this long is replaced, even if it is not declared dead.
+    static let takeoverAfter = Duration.seconds(10)
+    /// Nobody is disconnected while a node's report is older than this.
+    static let reportAgeMax = Duration.seconds(1)
+    /// An obstacle that lasts this long ends the round, so that all nodes are ready again.
+    static let pauseMax = Duration.seconds(3)
+    /// How long the cluster must be well after a failure. Its clients reconnect meanwhile.
+    static let calmTime = Duration.seconds(5)
+    static let waitMax = Duration.seconds(60)
+    /// How long a round waits for clients after its last disconnect.
+    static let returnTime = Duration.seconds(20)
+    /// At most the disconnects of this many seconds may lack an arrival at another node.
+    static let absentSeconds = 10
+    static let plansMax = 8
+    /// A persistent session with a shorter expiry interval may end before its client is back.
+    static let safeExpirySeconds: UInt32 = 30
+
+    static let visitsPerTurn = 2_048
+    static let visitsPerTick = 65_536
+    static let closesPerTurn = 128
+    /// A worker gives up its share after this many passes that found no client to move.
+    static let passesMax = 8
+}
