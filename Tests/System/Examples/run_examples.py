@@ -45,7 +45,9 @@ from manual import REPOSITORY, Failure
 # These pages start from a fresh clone, so they must put `apus` on the PATH themselves.
 FIRST_PAGES = {"README.md", "INSTALL.md"}
 # These take long, or need more than `install-deps.sh --examples` installs.
-SLOW_PAGES = {"BENCHMARKING.md", "CLIENTS.md", "LOAD-BALANCERS.md", "MONITORING.md", "SCALING.md", "UPGRADING.md"}
+SLOW_PAGES = {
+    "BENCHMARKING.md", "CLIENTS.md", "LOAD-BALANCERS.md", "MONITORING.md", "RECOVERY.md", "SCALING.md", "UPGRADING.md",
+}
 EXAMPLE_SECONDS = 120
 # How long a command in the background may take to finish the output of an example that has returned.
 OUTPUT_SECONDS = 5
