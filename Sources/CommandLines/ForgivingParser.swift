@@ -39,7 +39,7 @@ package struct ForgivingParser {
             }
             guard
                 let advice = commandAdvice(invocation) ?? passwordAdvice(invocation, error)
-                    ?? optionAdvice(invocation)
+                    ?? optionAdvice(invocation) ?? flagAdvice(invocation, error)
             else { throw error }
             StandardError.write(
                 "Error: \(advice)\n  See '\(invocation.path.text) --help' for more information.\n")
@@ -73,6 +73,15 @@ package struct ForgivingParser {
             Omit it to be prompted, or pass it on standard input:
               printf '%s\\n' "$PASSWORD" | \(invocation.path.text) ...
             """
+    }
+
+    /// For a flag that was written like a subcommand.
+    private func flagAdvice(_ invocation: Invocation, _ error: any Error) -> String? {
+        let message = root.command.message(for: error)
+        let flag = invocation.path.options.first {
+            message == "Unexpected argument '\($0.name.dropFirst(2))'"
+        }
+        return flag.map { "\(message). Did you mean '\($0.name)'?" }
     }
 
     private func optionAdvice(_ invocation: Invocation) -> String? {

@@ -57,7 +57,12 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            try client.send(.delete, node.path + "/drain")
+            do {
+                try client.send(.delete, node.path + "/drain")
+            } catch {
+                // A single node refuses the request, because it can never be drained.
+                guard error.status == 409, node.isInService else { throw error }
+            }
             return node.report("undrained", already: !node.isDrained)
         }
     }

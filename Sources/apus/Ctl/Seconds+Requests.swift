@@ -1,8 +1,6 @@
 import Admin
 import CommandLines
 
-typealias Seconds = CommandLines.Seconds
-
 extension Seconds {
     static let timeoutProblem = "--timeout must be from 1ms to 1d"
 

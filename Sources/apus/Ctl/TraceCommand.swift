@@ -44,6 +44,9 @@ struct TraceCommand: CtlSubcommand {
         guard client ?? topic ?? address != nil else {
             throw CtlError(.usage, "give at least one of --client, --topic and --address")
         }
+        guard (1...3_600).contains(duration?.count ?? 1) else {
+            throw CtlError(.usage, "--duration must be from 1s to 1h")
+        }
         let started = try api.send(
             .post, tenant.add(to: APIPath("traces")),
             body: .fields([

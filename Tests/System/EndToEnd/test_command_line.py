@@ -27,6 +27,7 @@ class WithoutNodeTests(unittest.TestCase):
             "ctl backup restore x": "apus restore", "ctl --json sinks rm x": "apus ctl sinks delete",
             "ctl node list": "apus ctl cluster status", "ctl clients list --ofline": "--offline",
             "ctl keys create a --rol=admin": "--role", "ctl --ulr x whoami": "--url", "check --conf x": "--config",
+            "ctl cluster rebalance status": "--status",
         }.items():
             with self.subTest(line):
                 done = apus(*line.split(), environment=self.nowhere)
@@ -141,7 +142,7 @@ class WithNodeTests(harness.ClusterTest):
             harness.wait_until(lambda: "the client does not use TLS" in self.node.log)
         with socket.create_connection((host, port)) as wary, contextlib.suppress(ssl.SSLError):
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(wary, server_hostname=host)
-        harness.wait_until(lambda: "does not trust the listener's certificate" in self.node.log)
+        harness.wait_until(lambda: "unknown ca: the client does not trust" in self.node.log)
 
     def test_options_may_precede_the_command(self):
         for line in [f"--url {self.node.url} --json cluster status", "--tenant users --json clients --limit=1 list"]:
@@ -163,7 +164,7 @@ class WithNodeTests(harness.ClusterTest):
             "tenants set twice MaximumQoS=1": "", "tenants import -": "tenants: {again: {}}",
             "rules import - --tenant twice": "default allow", "users generate twice/d --count 1": "",
             "bans import -": "client imported until=2999-01-01T00:00:00.000+01:00",
-            "subscriptions add twice a": "", "balancer pause": "", "range presplit --store retain --count 3 --wait": "",
+            "subscriptions add twice a": "", "balancer pause": "", "range presplit --store retain --count 5 --wait": "",
             "balancer resume": "", "node log-level notice": "", "node log-level info": "",
             "publish twice a --retain --idempotency-key k": "", "retained expire twice --age 0": "",
             "sinks import - --name twice": sink, "sinks pause twice": "", "sinks resume twice": "",
@@ -207,7 +208,8 @@ class WithNodeTests(harness.ClusterTest):
         self.assertRegex(self.ctl("tenants list"), r'acem +2 .* implicit (.*\n)+filed .* file +\{"MaximumQoS":1\}')
 
     def test_a_client_is_found_in_any_tenant_with_its_will_and_its_nodes_name(self):
-        self.connect(self.node, "pump-1", user="plant/ann", will=("gone", "pump-1"))
+        secret = self.node.ctl("users", "generate", "plant/ann").stdout.strip()
+        self.connect(self.node, "pump-1", user="plant/ann", password=secret, will=("gone", "pump-1"))
         self.assertRegex(self.ctl("clients list --all-tenants"), r"plant +pump-1 +ann .* first .* 127\.0\.0\.1:")
         self.assertRegex(self.ctl("clients show pump-1"), r"(?s)hasWill +yes.*node +first.*topic +gone.*tenant plant")
         for line in ["clients show pump-1 --json", "clients delete pump-1"]:
