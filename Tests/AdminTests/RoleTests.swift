@@ -28,10 +28,11 @@ struct RoleTests {
         let rig = try rig()
         #expect(
             call(rig, "root", "GET", "/whoami")?.text
-                == #"{"name":"root","role":"admin","source":"file"}"#)
+                == #"{"name":"root","role":"admin","source":"file","tenantFromUsername":true}"#)
         #expect(
             call(rig, "app", "GET", "/whoami")?.text
-                == #"{"name":"app","role":"operator","source":"file","tenant":"acme"}"#)
+                == #"{"name":"app","role":"operator","source":"file","tenant":"acme","#
+                + #""tenantFromUsername":true}"#)
     }
 
     @Test("a tenant's key uses its own tenant by default, and no other")

@@ -19,7 +19,7 @@ struct AlertRules {
         var alerts: [(Alert, NodeID?)] = members.filter { !$0.isReachable && !$0.isJoining }.map {
             let name = $0.name.nonEmpty ?? "\($0.node.rawValue)"
             let alert = Alert(
-                "NodeUnreachable", "Node \(name) is unreachable.",
+                "NodeUnreachable", "Node \(name) at \($0.address) is unreachable.",
                 "Restart it, or evict it if it is lost.")
             return (alert, $0.node)
         }

@@ -91,7 +91,7 @@ class KeylessTests(harness.ClusterTest):
         harness.wait_until(lambda: text in self.node.log, f"the log has {text}", seconds=10)
 
     def test_stored_keys_neither_lock_out_the_host_nor_outlive_their_deletion(self):
-        local = {"role": "admin", "source": "local"}
+        local = {"role": "admin", "source": "local", "tenantFromUsername": True}
         self.assertEqual(self.node.api("GET", "/whoami", key="left-over").json, local)
         key = self.node.api("POST", "/keys", {"name": "watch", "role": "viewer"}).json["key"]
         self.assertEqual(self.node.api("GET", "/whoami").json, local)

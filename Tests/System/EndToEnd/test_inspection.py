@@ -151,7 +151,7 @@ class InspectionTests(harness.ClusterTest):
                 {"text": "user ruled/ann\ntopic a/#\ntopic deny a/x\npattern read b/%c\n", "format": "mosquitto"}]:
             asked = {"user": "ruled/ann", "client": "dev", "qos": 1}
             trials = {topic: self.check(**rules, **{"try": asked | {"topic": topic}})
-                      for topic in ("a/x", "a/dev", "b/dev", "a/#", "locked/a", "$app/a")}
+                      for topic in ("a/x", "a/dev", "b/dev", "a/#", "locked/a", "$app/a", "$share/g/a/dev")}
             self.node.api("PUT", "/rules?tenant=ruled", rules)
             client = self.client("ruled", "dev")
             for topic, checked in trials.items():

@@ -161,6 +161,7 @@ class WhyCases:
         self.assertNotIn("hunter2", done.stdout)
         self.client("typo", "a/b")
         self.assertNotIn("connectRefused", self.findings(client="typo"))
+        self.assertIn("in another tenant", self.nodes[-1].api("GET", "/why?client=typo").json["summary"])
 
     def test_banned(self):
         for ban in [{"client": "pump-7", "reason": "stolen"}, {"user": "u"}, {"network": "203.0.113.0/24"}]:

@@ -17,7 +17,7 @@ struct RuleQuestion: Sendable {
     private let client: ClientIdentity
     /// Without the prefix of a shared group.
     private let topic: String
-    private let isFilter: Bool
+    private let isFilter, isShared: Bool
     private let qos: UInt8
     private let retain: Bool
     /// The set that a draft replaces.
@@ -49,6 +49,7 @@ struct RuleQuestion: Sendable {
         self.client = client
         topic = Array(bytes[parsed.filter.range]).text
         isFilter = parsed.hasWildcard
+        isShared = parsed.share != .none
         qos = try body.qos.checkedQoS().rawValue
         retain = body.retain ?? false
         set = owner == nil ? .cluster : .tenant
@@ -65,7 +66,7 @@ struct RuleQuestion: Sendable {
         var trial = current
         if let draft { trial.tables[set] = draft }
         var actions: [(name: String, action: AccessAction)] = [("connect", .connect)]
-        if !isFilter {
+        if !isFilter, !isShared {
             actions.append(("publish", .publish(topic: topic, qos: qos, retain: retain)))
         }
         actions.append(("subscribe", .subscribe(filter: topic, qos: qos)))
@@ -76,7 +77,7 @@ struct RuleQuestion: Sendable {
                 "action": .text(name), "allowed": .flag(decision.isAllowed),
                 "allowedNow": .flag(before.isAllowed), "partly": .flag(decision.isPartial),
                 "set": decision.set.map { .text($0.rawValue) },
-                "line": decision.line.map { .integer($0) },
+                "line": decision.isPartial ? nil : decision.line.map { .integer($0) },
                 "text": .text(Self.describe(decision, action)),
             ])
         }

@@ -36,6 +36,10 @@ extension AdminClient {
     /// The members to which the request must not be sent, because their release is too old.
     func outdatedNodes(for request: DiagnosticRequest) async throws(Problem) -> Set<NodeID> {
         guard let required = request.requiredVersion else { return [] }
+        return try await nodes(olderThan: required)
+    }
+
+    func nodes(olderThan required: ClusterVersion) async throws(Problem) -> Set<NodeID> {
         guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
         guard versions.active < required else { return [] }
         let older = versions.nodes.filter { $0.versions.map { $0.newest < required } ?? true }

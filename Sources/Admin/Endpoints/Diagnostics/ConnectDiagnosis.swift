@@ -46,17 +46,23 @@ struct ConnectDiagnosis {
     }
 
     /// The response to the question whether the client can connect, from all findings.
-    static func verdict(_ findings: [Finding]) -> (verdict: String, summary: String) {
+    static func verdict(
+        _ findings: [Finding], _ missing: ClusterResponses
+    ) -> (verdict: String, summary: String) {
         let verdicts = [
             ("connected", "connected", "Yes: the client is connected."),
             ("banned", "banned", "No: the client is banned."),
             ("storeUnavailable", "unknown", "Unknown: the session cannot be examined."),
+            ("otherTenant", "notConnected", "The client has a session in another tenant."),
             ("connectRefused", "refused", "The client is not connected. A CONNECT was refused."),
         ]
         for (code, verdict, summary) in verdicts where findings.contains(where: { $0.code == code })
         {
             return (verdict, summary)
         }
-        return ("notConnected", "The client is not connected, and no ban or refusal explains that.")
+        let isComplete = missing.unreachable.isEmpty && missing.outdated.isEmpty
+        let rest =
+            isComplete ? "No ban or refusal is known." : "A missing node may have refused it."
+        return ("notConnected", "The client is not connected to this tenant. " + rest)
     }
 }

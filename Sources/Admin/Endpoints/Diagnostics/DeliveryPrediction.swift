@@ -127,13 +127,13 @@ struct DeliveryPrediction {
     ) async throws(Problem) {
         guard maySeeAllTenants else { return }
         // After a restart, only the replicas know the tenants of offline sessions.
-        let limit = DiagnosticLimits.tenantsSearched
+        let limit = AdminLimits.pageMax
         var tenants = Set(try await ActiveTenants(from: "", limit: limit, client).usage.keys)
         for case (_, .tenants(let names)) in try await client.askEveryWorker(.tenants).outcomes {
             tenants.formUnion(names)
         }
         let others = tenants.subtracting([name.tenant]).sorted { $0.text < $1.text }
-        let owners = try await client.map(Array(others.prefix(DiagnosticLimits.tenantsSearched))) {
+        let owners = try await client.map(Array(others.prefix(limit))) {
             [client] tenant throws(Problem) -> String? in
             let other = AdminSessionName(tenant: tenant, clientID: name.clientID)
             let response = await client.ask(.session(other), .any(0), within: Self.lookupTime)

@@ -28,6 +28,7 @@ enum TraceEndpoint {
         var skipped = 0
         var finished = true
         var unreachableNodes: [UInt64] = []
+        var outdatedNodes: [UInt64] = []
     }
 
     private struct RecordBody: Encodable {
@@ -101,7 +102,14 @@ enum TraceEndpoint {
         }
         // The sort is stable, so the records of one worker keep their order.
         body.records.sort { $0.time < $1.time }
-        body.unreachableNodes = missing.sorted()
+        if missing != responses.unreachable {
+            // Older releases do not run watches.
+            let older = try? await request.client.nodes(olderThan: .isolation).map(\.rawValue)
+            body.outdatedNodes = missing.subtracting(responses.unreachable).intersection(
+                older ?? []
+            ).sorted()
+        }
+        body.unreachableNodes = missing.subtracting(body.outdatedNodes).sorted()
         return .json(body)
     }
 

@@ -43,7 +43,7 @@ enum WhyEndpoint {
             }
         }
         if query.topic.isEmpty {
-            (body.verdict, body.summary) = ConnectDiagnosis.verdict(findings)
+            (body.verdict, body.summary) = ConnectDiagnosis.verdict(findings, missing)
         } else {
             findings += try await SinkPrediction.findings(query, request)
             let publisher = query.publisher?.clientID ?? []

@@ -15,7 +15,7 @@ package enum DiagnosticLimits {
     package static let unattributedDropTime = Duration.seconds(600)
     /// The most drops in one response.
     package static let dropsShown = 20
-    /// The most tenants in which `why` looks for a client that the requested tenant lacks.
+    /// The most tenants that a worker names as those that it has served.
     package static let tenantsSearched = 256
     /// Client IDs, topics and filters are cut to this many bytes.
     package static let nameBytes = 256
