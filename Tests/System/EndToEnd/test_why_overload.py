@@ -116,8 +116,10 @@ class OverloadCases:
 
         # The finding ends with the lag, and the drop stays.
         limit_lag(self.node, "1m")
-        harness.wait_until(lambda: self.why(self.nodes[-1], query)[0] == "delivered", "the lag ends")
-        self.assertIn("loopLate", self.why(self.nodes[-1], query)[2])
+        harness.wait_until(lambda: self.why(self.nodes[-1], query)[0] == "possible", "the lag ends")
+        _, findings, drops = self.why(self.nodes[-1], query)
+        self.assertEqual([code for code, one in findings.items() if one["effect"] != "none"], ["recentDrops"])
+        self.assertIn("loopLate", drops)
 
 
 class OneNodeTests(OverloadCases, harness.ClusterTest):

@@ -15,6 +15,6 @@ class LostQuorumTests(harness.ClusterTest):
             harness.wait_until(lambda: publisher.publish("a/b") >= 128, "the node closes its clients")
         self.assertEqual(closed.exception.code, 0x8B)
         result = self.node.api("GET", "/why?client=sub&topic=a/b").json
-        self.assertEqual([finding["code"] for finding in result["findings"]], ["storeUnavailable"])
+        self.assertEqual([finding["code"] for finding in result["findings"]], ["storeUnavailable", "recentDrops"])
         self.assertEqual([drop["reason"] for drop in result["drops"]], ["storeError"])
         self.assertEqual(len(result["unreachableNodes"]), 2)
