@@ -97,6 +97,18 @@ struct RebalanceTests {
         #expect(watcher.received.count == 1)
     }
 
+    @Test("full nodes are soon ready again when the only other node stops serving")
+    func lastReadyNode() throws {
+        let stage = try cluster()
+        let clients = (0..<6).map { stage.client("device-\($0)", to: $0 % 2 * 2) }
+        #expect(rebalance(stage, clients)?.nodes.map(\.isShedding) == [true, true, false])
+        stage.rig.rigWorkers[4].worker.drain()
+        stage.pass(clients, for: .seconds(2))
+        let run = RebalanceRun(RigAdminClient(stage.rig).ask(.rebalance(.show)))
+        #expect(run?.detail == "Waiting, because node 3 is not ready.")
+        #expect(run?.nodes.map(\.isShedding) == [false, false, false])
+    }
+
     @Test("a rebalance is refused before the upgrade is finalized")
     func outdated() throws {
         let stage = try RigStage(workers: 1) { $0.nodes = 3 }

@@ -47,7 +47,9 @@ struct RebalanceCoordinator {
         lastObstacle = obstacle ?? lastObstacle
         if now - activeAt > RebalanceLimits.waitMax { return (.incomplete, lastObstacle) }
         if let obstacle {
-            if now - wellAt >= RebalanceLimits.pauseMax { run.enter(.waiting) }
+            let limit =
+                leavesNoReadyNode(run, now) ? RebalanceLimits.outageMax : RebalanceLimits.pauseMax
+            if now - wellAt >= limit { run.enter(.waiting) }
             if run.phase == .waiting { (since, run.obstacle) = (now, obstacle) }
             return nil
         }
@@ -100,12 +102,21 @@ struct RebalanceCoordinator {
         }
     }
 
+    private func isSilent(_ node: RebalanceRun.Node, _ now: Instant) -> Bool {
+        reports[node.id].map { now - $0.receivedAt > RebalanceLimits.reportAgeMax } ?? true
+    }
+
+    private func leavesNoReadyNode(_ run: RebalanceRun, _ now: Instant) -> Bool {
+        run.nodes.contains(where: \.isShedding)
+            && run.nodes.allSatisfy {
+                $0.isShedding || isSilent($0, now) || !self[$0].isServing || self[$0].isOverloaded
+            }
+    }
+
     /// Why no client may be disconnected now.
     private func obstacle(in run: RebalanceRun, _ now: Instant) -> String? {
         guard run.nodes.count > 1 else { return "fewer than two nodes accept clients" }
-        let silent = run.nodes.first {
-            reports[$0.id].map { now - $0.receivedAt > RebalanceLimits.reportAgeMax } ?? true
-        }
+        let silent = run.nodes.first { isSilent($0, now) }
         if let silent { return "\(silent.label) does not respond" }
         let mean = run.nodes.reduce(0) { $0 + $1.clients } / run.nodes.count
         let hasPlan = run.nodes.contains(where: \.isShedding)

@@ -14,6 +14,8 @@ package enum RebalanceLimits {
     static let reportAgeMax = Duration.seconds(1)
     /// An obstacle that lasts this long ends the round, so that all nodes are ready again.
     static let pauseMax = Duration.seconds(3)
+    /// The same if load balancers have no ready node left meanwhile.
+    static let outageMax = Duration.seconds(1)
     /// How long the cluster must be well after a failure. Its clients reconnect meanwhile.
     static let calmTime = Duration.seconds(5)
     static let waitMax = Duration.seconds(60)
