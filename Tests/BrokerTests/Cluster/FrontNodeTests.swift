@@ -66,6 +66,21 @@ struct FrontNodeTests {
         #expect(rig.run(40_000) { rig.staleMemberships.isEmpty })
     }
 
+    @Test("the last node that stores data becomes a front node only after another has joined")
+    func lastStore() throws {
+        let rig = Self.rig(fronts: 1)
+        func restart(_ node: Int, as role: NodeRole) {
+            rig.kill(node, losesPower: false)
+            rig.roles?.configured[node] = role
+            rig.revive(node)
+        }
+        for node in 0..<3 { restart(node, as: .front) }
+        try #require(rig.run(20_000) { (0..<3).count(where: rig.isServing) == 2 })
+        restart(3, as: .store)
+        #expect(rig.run(20_000) { (0..<4).allSatisfy(rig.isServing) })
+        #expect(rig.run(20_000) { rig.staleMemberships.isEmpty })
+    }
+
     @Test("queues are limited by the disks of the nodes that store them")
     func disks() {
         let (directory, load) = (PeerDirectory(), NodeLoad())

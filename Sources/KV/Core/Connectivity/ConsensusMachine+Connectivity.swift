@@ -30,8 +30,9 @@ extension ConsensusMachine {
     func followMembers(of nodeRegistry: NodeRegistry) {
         connectivity.links.record(nodeRegistry)
         guard connectivity.links.isEnabled else { return }
-        let fronts = nodeRegistry.fronts.filter { nodeRegistry[$0]?.standing != .gone }
-        for node in nodeRegistry.storing(.stays) + fronts where node != address.node {
+        // A leaving node would otherwise not be heard by the new node that it waits for.
+        for (node, known) in nodeRegistry.nodes
+        where known.standing != .gone && node != address.node {
             peers.add(node)
         }
     }
