@@ -7,6 +7,8 @@ struct APIPath {
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_~".utf8)
 
     private(set) var text: String
+    /// The value of the parameter `tenant`.
+    private(set) var tenant: String?
 
     init(_ segments: String...) { text = segments.map(Self.encoded).joined(separator: "/") }
 
@@ -14,6 +16,7 @@ struct APIPath {
     func with(_ parameters: KeyValuePairs<String, String?>) -> APIPath {
         var path = self
         for case (let name, let value?) in parameters {
+            if name == "tenant" { path.tenant = value }
             path.text += (path.text.contains("?") ? "&" : "?") + name + "=" + Self.encoded(value)
         }
         return path

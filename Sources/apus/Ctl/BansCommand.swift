@@ -52,6 +52,10 @@ struct BansCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            guard duration?.count != 0 else {
+                throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
+            }
+            let warnings = try client.warnings(ifUnknown: scope.tenant)
             let body = JSONValue.fields([
                 kind.rawValue: .text(name), "durationSeconds": duration?.json,
                 "reason": reason.json,
@@ -61,7 +65,8 @@ struct BansCommand: ParsableCommand {
             let end = ban["expiresAt"] == nil ? "" : " until " + ban.cell("expiresAt")
             let note = status == 200 ? " It was already banned; this ban replaces that one." : ""
             return CtlReport(
-                json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note)
+                json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note,
+                notes: warnings)
         }
     }
 

@@ -12,6 +12,7 @@ struct BatchImport {
 
     func run(_ client: APIClient, tenant: String?) throws(CtlError) -> CtlReport {
         var totals = ImportTotals(warnings: warnings)
+        let notes = try client.warnings(ifUnknown: tenant)
         for start in stride(from: 0, to: entries.count, by: Self.batchMax) {
             let batch = JSONValue.list(Array(entries[start...].prefix(Self.batchMax)))
             let response: JSONValue
@@ -26,7 +27,7 @@ struct BatchImport {
         }
         return CtlReport(
             json: .object(totals.members), text: "Imported \(kind): \(totals.text).",
-            isUnchanged: totals.isUnchanged)
+            notes: notes, isUnchanged: totals.isUnchanged)
     }
 }
 

@@ -123,7 +123,7 @@ struct ClusterCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.post, "cluster/init")
             return CtlReport(
-                json: response, text: "Node \(response.cell("node")) has bootstrapped a cluster.")
+                json: response, text: "The node at \(client.address) has bootstrapped a cluster.")
         }
     }
 
@@ -155,9 +155,16 @@ struct ClusterCommand: ParsableCommand {
                     throw CtlError(.usage, "--lost: '\(word)' is not a node id or name")
                 }
             }
-            let response = try client.send(
-                .post, "cluster/recover",
-                body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
+            let response: JSONValue
+            do {
+                response = try client.send(
+                    .post, "cluster/recover",
+                    body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
+            } catch {
+                let listsNodes = ["(nodeAlive)", "(nodeSilent)"].contains(
+                    where: error.text.hasSuffix)
+                throw listsNodes ? NodeNames(client).rewording(error) : error
+            }
             let ranges = try response.items("ranges").compactMap(\.text)
             var lines = [
                 "Warning: \(response.cell("warning"))", "Ranges to recover: \(ranges.count)",

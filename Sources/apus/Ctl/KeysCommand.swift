@@ -34,10 +34,11 @@ struct KeysCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let warnings = try client.warnings(ifUnknown: scope.tenant)
             let key = try client.send(
                 .post, scope.add(to: APIPath("keys")),
                 body: ["name": .text(name), "role": .text(role)])
-            return CtlReport(json: key, text: key.cell("key"))
+            return CtlReport(json: key, text: key.cell("key"), notes: warnings)
         }
     }
 

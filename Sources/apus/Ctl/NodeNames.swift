@@ -27,6 +27,16 @@ struct NodeNames {
 
     func apply(to value: JSONValue) -> JSONValue { apply(to: value, isNode: false) }
 
+    /// For an error in which every number is a node's ID.
+    func rewording(_ error: CtlError) -> CtlError {
+        let words = error.text.split(separator: " ").map { word in
+            let digits = word.prefix(while: \.isNumber)
+            let name = Int(digits).flatMap { names[$0] } ?? String(digits)
+            return name + String(word.dropFirst(digits.count))
+        }
+        return CtlError(error.kind, words.joined(separator: " "), status: error.status)
+    }
+
     private func apply(to value: JSONValue, isNode: Bool) -> JSONValue {
         switch value {
         case .integer(let id): isNode ? names[id].json ?? value : value

@@ -62,6 +62,7 @@ struct RulesCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let text = try RuleFile.text(readText(file), path: fileName, format: format)
             let path = scope.add(to: APIPath("rules"))
+            let warnings = try client.warnings(ifUnknown: scope.tenant)
             let before = try client.current(path)
             let rules = try client.send(
                 .put, path,
@@ -73,6 +74,7 @@ struct RulesCommand: ParsableCommand {
             let hasSameText = before?["text"]?.text?.utf8.elementsEqual(text.utf8) == true
             return CtlReport(
                 json: namingFile(in: rules), text: "The rules of \(owner) are stored.",
+                notes: warnings,
                 isUnchanged: hasSameText && rules.agrees(with: before, in: "format", "locked"))
         }
 

@@ -85,6 +85,7 @@ struct PageOptions: ParsableArguments {
             cursor = page["cursor"]?.text
         } while cursor != nil && (all || items.count < limit)
         var notes = cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? []
+        if items.isEmpty { notes += try client.warnings(ifUnknown: path.tenant) }
         if !missing.isEmpty {
             let nodes = NodeNames(client).apply(to: ["node": .list(missing)]).cell("node")
             notes.append("warning: rows may be missing: node \(nodes) is down or not upgraded")

@@ -93,8 +93,10 @@ struct TenantsCommand: ParsableCommand {
             let before = try TenantsCommand.stored(name, client)
             let tenant = try client.send(
                 .patch, APIPath("tenants", name), body: body, headers: revision.headers)
+            let question = before == nil ? client.question(about: name) : nil
             return CtlReport(
                 json: tenant, text: "Tenant \(tenant.cell("name")) is stored.",
+                notes: question.map { ["warning: tenant '\(name)' is new" + $0] } ?? [],
                 isUnchanged: tenant.agrees(with: before, in: "settings"))
         }
     }

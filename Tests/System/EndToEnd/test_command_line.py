@@ -189,6 +189,12 @@ class WithNodeTests(harness.ClusterTest):
         self.assertIn("one exact name", self.ctl("bans add client sensor-*"))
         self.assertIn("already banned", self.ctl("bans add client sensor-*"))
 
+    def test_a_mistyped_tenant_gets_a_warning(self):
+        for line in ["users list --tenant efault", "bans add user a --tenant defualt", "tenants set defaults",
+                     "rules import - --tenant dfault", "keys create a --role viewer --tenant defaul"]:
+            self.assertIn("did you mean 'default'?", self.ctl(line, stdin="default allow"))
+        self.assertNotIn("warning", self.ctl("bans add user a --tenant filed"))
+
     def test_a_wrong_rule_file_keeps_the_rules_and_gets_advice_for_the_command(self):
         self.ctl("rules import - --tenant kept", stdin="default allow\n")
         for content, form, advice in [

@@ -1,7 +1,7 @@
 extension EventCause {
     private static let notTLS = "the client does not use TLS, which this listener requires"
     private static let rejected =
-        "the client probably rejected the listener's certificate; check that it names the host or "
+        "the client probably rejected the server certificate; check that it names the host or "
         + "IP address that the client connects to, and that the client trusts its CA"
 
     /// The endings of OpenSSL's common reasons, and what they mean on a listener.
@@ -10,16 +10,16 @@ extension EventCause {
         ("packet length too long", notTLS),
         (
             "alert unknown ca",
-            "the client does not trust the listener's certificate; give it the CA's certificate"
+            "the client does not trust the server certificate; give it the CA certificate"
         ),
         ("alert internal error", rejected), ("alert bad certificate", rejected),
         ("alert certificate unknown", rejected),
         (
             "alert certificate expired",
-            "the listener's certificate has expired, or the client's clock is wrong"
+            "the server certificate has expired, or the client has the wrong time"
         ),
-        ("unsupported protocol", "the client's TLS version is older than the listener allows"),
-        ("no shared cipher", "the client has no cipher for the listener's settings and key type"),
+        ("unsupported protocol", "the client has an older TLS version than the listener allows"),
+        ("no shared cipher", "the client has no cipher that suits the listener and its key"),
         ("did not return a certificate", "this listener requires a client certificate"),
     ]
 

@@ -95,11 +95,11 @@ package struct UserFile: Sendable {
 
     // MARK: Lines
 
+    /// The table's warnings advise editing the file. The node warns of weak hashes itself.
     private mutating func readPasswordFile(_ text: [UInt8], path: String) throws(PolicyFileError) {
         let remedy = "give --format plain for lines of user:password; CSV needs a header"
         let table = try PasswordTable(text, path: path, remedy: remedy)
         users = table.entries.sorted { $0.key < $1.key }.map { user($0.text, .hashed($1)) }
-        warnings = table.warnings
     }
 
     private mutating func readPlain(
