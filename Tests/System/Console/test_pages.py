@@ -405,6 +405,13 @@ class ClusterConsoleTests(ConsoleTest):
         self.screenshots("messages")
         browser.fill(topic="lamps/#" + Keys.ENTER)
         browser.expect("wildcards", "[role=alert]")
+        browser.choose(notation="Hex")
+        browser.click("MQTT 5 properties")
+        browser.fill(payload="01 ff", properties="unit=a=b", topic="lamps/hall" + Keys.ENTER)
+        self.assertEqual(client.receive().payload, b"\x01\xff")
+        browser.expect("hex 01 ff", "table")
+        browser.fill(filter="$SYS/#" + Keys.ENTER)
+        browser.expect("$SYS/broker/", "table")
 
     def test_a_viewer_cannot_use_the_buttons_that_change_something(self):
         self.sign_in(self.viewer_key)

@@ -62,7 +62,7 @@ class AdministrationTests(ConsoleTest):
         browser.click("Add to draft")
         browser.expect("+ allow publish,subscribe plant/# user=<b>ann", ".diff")
         browser.fill(user="<b>ann", topic="office/door" + Keys.ENTER)
-        browser.expect("denied allowed until you save", ".trial")
+        browser.expect("denied once saved (now allowed)", ".trial")
         self.screenshots("rules")
         browser.fill(topic="plant/a" + Keys.ENTER)
         browser.expect("line 2", ".trial")
@@ -82,6 +82,7 @@ class AdministrationTests(ConsoleTest):
         browser.click("Explain")
         browser.expect("Login refused")
         browser.expect("wrong password")
+        self.assertNotIn("no obstacle", browser.text())
         self.screenshots("why-login")
 
         url, bodies = self.start_receiver()
@@ -89,7 +90,7 @@ class AdministrationTests(ConsoleTest):
         browser.fill(name="archive", topics="plant/#", **{"http.url": url})
         browser.click("Try a message")
         browser.fill(sampleTopic="plant/a", samplePayload="21.5" + Keys.ENTER)
-        browser.expect('"method": "POST"', "dialog")
+        browser.expect('"payload":"21.5"', "dialog")
         self.screenshots("sink-editor")
         browser.click("Save")
         browser.expect("running", "table")
@@ -154,6 +155,24 @@ class AdministrationTests(ConsoleTest):
         browser.click("Delete")
         browser.expect("Sign in", "h1")
 
+    def test_the_form_of_every_kind_of_sink_makes_a_valid_definition(self):
+        kinds = {
+            "MQTT broker": {"mqtt.address": "127.0.0.1:1", "mqtt.remotePrefix": "site/"},
+            "Kafka": {"kafka.servers": "127.0.0.1:1", "kafka.topic": "t", "kafka.sasl.mechanism": "PLAIN",
+                      "kafka.sasl.user": "u", "kafka.sasl.passwordFile": "p"},
+            "PostgreSQL": {"postgres.address": "127.0.0.1:1", "postgres.database": "d", "postgres.user": "u",
+                           "postgres.table": "t"},
+        }
+        browser = self.open("Sinks and sources")
+        browser.click("Add sink")
+        browser.click("Try a message")
+        browser.fill(topics="a, b", sampleTopic="b")
+        # Trying a message connects to nothing.
+        for kind, fields in kinds.items():
+            browser.choose(kind=kind)
+            browser.fill(**fields, samplePayload=f"for {kind}" + Keys.ENTER)
+            browser.expect(f"for {kind}", "dialog .good")
+
     def test_editing_a_sink_keeps_the_fields_that_have_no_control(self):
         definition = {"tenant": "east", "topics": ["a,b"], "partitions": 2, "republish": {"topic": "c", "retain": True}}
         self.node.api("PUT", "/sinks/copy", definition)
@@ -176,7 +195,7 @@ class MembershipTests(ConsoleTest):
         wait_until(lambda: any(one["clients"] == 120 for one in self.node.api("GET", "/cluster/nodes").json["nodes"]))
         self.load(self.node)
         browser = self.open("Nodes")
-        browser.expect("front", ".nodes")
+        browser.expect("front", "table")
         browser.click("Rebalance")
         browser.fill(delay="0", rate="1" + Keys.ENTER)
         browser.expect("shedding", ".badge")
@@ -184,12 +203,24 @@ class MembershipTests(ConsoleTest):
         browser.click("Stop rebalancing")
         browser.expect("stopped", ".badge")
 
+    def test_a_running_watch_reaches_a_node_that_joins(self):
+        self.load(self.node)
+        browser = self.open("Topics")
+        browser.expect("running")
+        client = self.connect(self.cluster.join({"cluster.role": "front"}))
+
+        def is_shown():
+            client.publish("late", "newcomer")
+            return "newcomer" in browser.text(".tree")
+
+        wait_until(is_shown)
+
     def test_a_lost_node_is_evicted(self):
         self.load(self.node)
         lost = self.cluster.join({"node.name": "lost"})
         browser = self.open("Nodes")
-        browser.expect("lost", ".nodes")
+        browser.expect("lost", "table")
         lost.kill()
         browser.click("Evict lost")
         browser.click("Evict")
-        wait_until(lambda: "lost" not in browser.text(".nodes"))
+        wait_until(lambda: "lost" not in browser.text("main"))

@@ -7,12 +7,12 @@ import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { commonFields, connectorKinds } from "./connector-fields.js";
 import { openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
-import { errorText } from "./format.js";
+import { errorText, words } from "./format.js";
 import { button, checkbox, field, input, literal, tenantInput, valuesIn } from "./forms.js";
 import { go } from "./location.js";
-import { indentedJSON, parseJSON } from "./payload.js";
+import { parseJSON } from "./payload.js";
 import { confirmChange } from "./toast.js";
-import { codeBlock, disclosure, errorNotice, grid, muted, notice, row } from "./widgets.js";
+import { disclosure, errorNotice, facts, grid, mono, notice, row } from "./widgets.js";
 
 /** @typedef {import("./connector-fields.js").ConnectorField} ConnectorField */
 
@@ -123,7 +123,9 @@ function sampleFields() {
       });
     if (reason) return notice("info", `The sink would ignore this message: ${reason}.`);
     if (error) return notice("warn", `The message would become a dead letter: ${error}.`);
-    return [muted("The sink would send this:"), codeBlock(indentedJSON(JSON.stringify(output)))];
+    const parts = Object.entries(output).map(([name, value]) =>
+      [words(name), mono(typeof value === "string" ? value : JSON.stringify(value))]);
+    return notice("good", "The sink would send this:", facts(Object.fromEntries(parts)));
   }
 
   const tryButton = button("Try", async () => fill(result, await preview().catch(errorNotice)));

@@ -10,8 +10,8 @@
  * @property {boolean} [isRequired]
  */
 
-const secret = "A file in the folder sinks.secretsDirectory of every node.";
-const template = "May have fields such as ${topic[1]} and ${payload.temperature}.";
+const secret = "In sinks.secretsDirectory on every node.";
+const template = "May use ${topic[1]}, ${payload.name} and more.";
 
 /** @type {ConnectorField[]} */
 export const commonFields = [

@@ -34,7 +34,7 @@ function nodes(content) {
 
 /**
  * Replaces the content of `container`. If the keyboard focus was inside, it moves to the control
- * with the same label, so that a refresh does not interrupt keyboard users.
+ * with the same label or target, so that a refresh does not interrupt keyboard users.
  * @param {Element} container
  * @param {Content[]} content
  */
@@ -54,5 +54,5 @@ export function fill(container, ...content) {
 
 /** @param {Element} control */
 function labelOf(control) {
-  return control.getAttribute("aria-label") ?? control.textContent;
+  return control.getAttribute("aria-label") ?? control.getAttribute("href") ?? control.textContent;
 }

@@ -2,7 +2,7 @@
 
 const whole = new Intl.NumberFormat("en");
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
-const missing = "–";
+export const missing = "–";
 
 /** @param {number | undefined} value */
 export const count = (value) => (value === undefined ? missing : whole.format(value));

@@ -19,7 +19,6 @@ export const dropColumns = [
     (drop) => drop.clientID],
   ["Reason", (drop) => annotated(badge("bad", words(drop.reason)), drop.text), "long",
     (drop) => drop.reason],
-  textColumn("Topic", (drop) => drop.topic),
   numberColumn("Messages", (drop) => drop.count),
   wordColumn("Node", reporter),
 ];
@@ -37,7 +36,8 @@ export const refusalColumns = [
 
 /** @param {PageContext} context */
 export const dropsPage = (context) => incidentPage(context, "drops", dropColumns,
-  "No message was dropped recently.", ({ role, topic }) => role === "subscriber" && { topic });
+  "No message was dropped recently.",
+  ({ role, topic }) => role === "subscriber" && topic !== undefined && { topic });
 
 /** @param {PageContext} context */
 export const refusalsPage = (context) => incidentPage(context, "refusals", refusalColumns,

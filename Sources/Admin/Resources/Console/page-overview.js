@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { bytes, compact, count, plural } from "./format.js";
 import { HistoryCharts, sum } from "./history-charts.js";
 import { live } from "./live.js";
-import { clusterHealth, gapNotice, loadNodes, reporter } from "./nodes.js";
+import { clusterHealth, gapNotice, loadNodes } from "./nodes.js";
 import { alertTone } from "./page-alerts.js";
 import { grid, link, tile } from "./widgets.js";
 
@@ -35,8 +35,8 @@ export function overviewPage({ signal }) {
 function alertSummary(alerts) {
   return alerts.length > 0 && el("div", { class: `notice ${alertTone(alerts[0])}` },
     link("alerts", {}, el("strong", {}, plural(alerts.length, "alert"))),
-    alerts.slice(0, shownAlertsMax).map((alert) =>
-      el("div", {}, alert.node !== undefined && `${reporter(alert)}: `, alert.summary)));
+    alerts.slice(0, shownAlertsMax).map(({ nodeName: name, summary }) =>
+      el("div", {}, name && !summary.includes(name) && `${name}: `, summary)));
 }
 
 /**

@@ -105,7 +105,7 @@ function trialCard(draft, query) {
       disclosure("More conditions",
         !draft.tenant && tenantInput(undefined), input("Address", "address"), qosSelect(),
         checkbox("Retain", "retain")),
-      row(submitButton("Try", { style: undefined }), el("small", {}, "Unsaved changes count."))),
+      row(submitButton("Try", { style: undefined }), el("small", {}, "With unsaved changes."))),
     result);
   return { element, repeat };
 }
@@ -117,7 +117,7 @@ function trialResult({ trial }) {
   function outcome({ allowed, allowedNow, partly, text }) {
     const permission = partly ? badge("warn", "partly allowed") : badge("good", "allowed");
     return annotated([allowed ? permission : badge("bad", "denied"),
-      allowed !== allowedNow && ` ${allowedNow ? "allowed" : "denied"} until you save`], text);
+      allowed !== allowedNow && ` once saved (now ${allowedNow ? "allowed" : "denied"})`], text);
   }
   return [
     facts(Object.fromEntries(trial.results.map((one) => [capitalized(one.action), outcome(one)]))),

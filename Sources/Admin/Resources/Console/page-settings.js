@@ -51,6 +51,7 @@ async function settingsView(name) {
     // Closing returns the focus to the setting's button, from where `fill` passes it on.
     closeDialogs();
     draw();
+    view.querySelector(":focus")?.scrollIntoView({ block: "center" });
   }
 
   /** @param {Setting} setting */

@@ -10,7 +10,7 @@ import { topicDetails } from "./topic-details.js";
 import { TopicIndex, topicsMax } from "./topic-index.js";
 import { TopicTree } from "./topic-tree.js";
 import { TraceReader, watchOf } from "./trace-reader.js";
-import { badge, card, empty, errorNotice, grid, muted, notice, stack } from "./widgets.js";
+import { badge, card, empty, errorNotice, grid, muted, notice, row, stack } from "./widgets.js";
 
 /** Leaves half of the tree for topics that are not retained. */
 const retainedTopicsMax = topicsMax / 2;
@@ -66,8 +66,8 @@ export function topicsPage(context) {
   return [
     card({}, form("row", (values) => go("topics", { tenant, ...values }),
       input("Topic filter, such as plant/# or $SYS/#", "filter", { value: filter }),
-      submitButton("Watch"), reader.stopButton,
-      button("Publish", () => askToPublish(tenant), { role: "operator" }))),
+      row(submitButton("Watch"), reader.stopButton,
+        button("Publish", () => askToPublish(tenant), { role: "operator" })))),
     problems, reader.warnings, overflow,
     grid("wide-narrow", card({ title: "Topics", actions: [summary, reader.status] }, body), side),
   ];

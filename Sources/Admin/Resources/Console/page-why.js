@@ -31,9 +31,17 @@ const effects = {
   prevents: ["bad", "prevents"],
 };
 
-/** @type {Column<Finding>[]} */
-const findingColumns = [
-  ["Effect", (finding) => badge(...effects[finding.effect])],
+/** @type {Record<string, [Tone, string] | undefined>} */
+const loginFindings = { banned: ["bad", "banned"], connectRefused: ["warn", "refused"] };
+
+/**
+ * A finding's effect is that on a message, so it says nothing about a login.
+ * @param {string} topic empty if the question is whether the client can connect
+ * @returns {Column<Finding>[]}
+ */
+const findingColumns = (topic) => [
+  ["Effect", ({ code, effect }) =>
+    badge(...loginFindings[code] ?? (topic ? effects[effect] : ["plain", "note"]))],
   ["Finding", (finding) => finding.text, "long wide"],
 ];
 
@@ -71,14 +79,14 @@ export function whyPage({ query, tenant }) {
 
 /** @param {Explanation} explained */
 function explanation(explained) {
-  const { verdict, summary, assumption, findings, drops, refusals } = explained;
+  const { verdict, topic, summary, assumption, findings, drops, refusals } = explained;
   const [tone, title] = verdicts[verdict];
   return [
     notice(tone, el("h2", {}, title), annotated(summary, assumption)),
     gapNotice(explained),
-    findings.length > 0 && card({ title: "Findings" }, table(findingColumns, findings, "")),
+    findings.length > 0 && card({ title: "Findings" }, table(findingColumns(topic), findings, "")),
     refusals.length > 0 && card({ title: "Refused logins" }, table(refusalColumns, refusals, "")),
-    explained.topic !== "" && card({ title: "Recent drops" },
+    topic !== "" && card({ title: "Recent drops" },
       table(dropColumns, drops, "Nothing was dropped recently.")),
   ];
 }

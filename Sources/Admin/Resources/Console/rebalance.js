@@ -66,7 +66,7 @@ function askToStart() {
       input("Tolerance in percent", "tolerance", { ...number, value: 5 })),
     input("Delay in seconds", "delay", { ...number, value: 10 },
       "The time for load balancers to notice that the fuller nodes are not ready."),
-    checkbox("Move only clients that cannot miss a message", "lossless"),
+    checkbox("Move only clients that lose no QoS 1 or 2 message", "lossless"),
   ], async ({ rate, tolerance, delay, lossless }) => {
     await request("POST", path, {}, {
       rate: Number(rate), tolerancePercent: Number(tolerance), delaySeconds: Number(delay),

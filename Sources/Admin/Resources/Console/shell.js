@@ -7,6 +7,7 @@ import { button, form, tenantInput } from "./forms.js";
 import { icon } from "./icons.js";
 import { currentLocation, go, pageURL } from "./location.js";
 import { brand } from "./login.js";
+import { loadNodes } from "./nodes.js";
 import { pages } from "./pages.js";
 import { readList } from "./table.js";
 import { toggleTheme } from "./theme.js";
@@ -70,6 +71,8 @@ export function showShell(root, caller, signal, signOut) {
   window.addEventListener("hashchange", () => {
     open();
     focusHeading();
+    // Nodes may have joined. Without their names, the pages show IDs.
+    if (seesCluster()) loadNodes().catch(() => undefined);
   }, { signal });
   signal.addEventListener("abort", () => visit.abort());
 }

@@ -2,7 +2,7 @@
 
 import { get } from "./api.js";
 import { el, fill } from "./dom.js";
-import { compareNames, count } from "./format.js";
+import { compareNames, count, missing } from "./format.js";
 import { button } from "./forms.js";
 import { loading } from "./live.js";
 import { gapNotice } from "./nodes.js";
@@ -22,8 +22,11 @@ const requestsPerLoadMax = 20;
  */
 export function tableRow(columns, item) {
   // Narrow screens have no heading row, and show `data-title` in each cell.
-  return el("tr", {}, columns.map(([title, cell, style]) =>
-    el("td", { class: style, "data-title": title || undefined }, cell(item))));
+  return el("tr", {}, columns.map(([title, cell, style]) => {
+    const content = cell(item);
+    return el("td", { class: style, "data-title": title || undefined },
+      content === missing ? muted(content) : content);
+  }));
 }
 
 /** @param {Column<any>} column */

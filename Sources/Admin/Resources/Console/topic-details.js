@@ -99,8 +99,9 @@ export function topicDetails(index, level, tenant, signal) {
     level.isRetained = false;
     update();
   });
+  const draft = () => ({ ...(history.at(-1)?.truncated ? {} : history.at(-1)), topic });
   const actions = el("div", { class: "row compact" },
-    button("Publish here", () => askToPublish(tenant, { topic }), { role: "operator" }),
+    button("Publish here", () => askToPublish(tenant, draft()), { role: "operator" }),
     level.hasChildren
       ? linkButton("topics", { tenant, filter: `${topic}/#` }, "Watch only this")
       : linkButton("subscriptions", { tenant, topic }, "Subscribers"),

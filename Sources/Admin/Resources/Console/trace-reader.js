@@ -11,6 +11,8 @@ import { badge, notice, row, stack } from "./widgets.js";
 
 const pollMilliseconds = 500;
 const retryMilliseconds = 3000;
+/** A node that starts does not know a running watch, so an incomplete one is renewed this often. */
+const renewMilliseconds = 15000;
 
 /**
  * The conditions of a trace that has each accepted message of a topic filter once.
@@ -36,7 +38,7 @@ export class TraceReader {
     /**
      * The trace that the cluster runs for this reader.
      * @private
-     * @type {{path: string, outdatedNodes?: number[]} | undefined}
+     * @type {{path: string, renewAt: number, outdatedNodes?: number[]} | undefined}
      */
     this.trace = undefined;
     /** @private */
@@ -88,8 +90,9 @@ export class TraceReader {
     const { tenant } = this.context;
     const { id, outdatedNodes } = await request("POST", "/traces", { tenant }, conditions);
     const path = `/traces/${segment(id)}`;
+    const renewAt = conditions.messages ? performance.now() + renewMilliseconds : Infinity;
     if (signal.aborted || this.context.signal.aborted) await this.close(path);
-    else this.trace = { path, outdatedNodes };
+    else this.trace = { path, renewAt, outdatedNodes };
   }
 
   /**
@@ -137,7 +140,8 @@ export class TraceReader {
     this.receive(batch.records);
     fill(this.warnings, gapNotice({ ...batch, outdatedNodes: trace.outdatedNodes }));
     this.showState("good", "running");
-    if (!batch.finished) return;
+    const isDue = batch.unreachableNodes?.length && performance.now() > trace.renewAt;
+    if (!batch.finished && !isDue) return;
     this.trace = undefined;
     await this.close(trace.path);
   }

@@ -136,6 +136,7 @@ interface RetainedTopic extends Payload { topic: string; qos: number; publishedA
 /** A watched or retained message. It is the last of `count` that were seen on its topic. */
 interface TopicMessage extends Payload {
   topic?: string; time?: number; qos?: number; retain?: boolean; clientID?: string; count?: number;
+  truncated?: boolean;
 }
 
 type Settings = Record<string, string | number | boolean>;
@@ -167,7 +168,9 @@ interface Ban extends Partial<Record<BanKind, string>> {
   tenant?: string; expiresAt?: number; reason?: string; locked?: boolean;
 }
 
-interface Finding { effect: "none" | "delays" | "mayPrevent" | "prevents"; text: string }
+interface Finding {
+  code: string; effect: "none" | "delays" | "mayPrevent" | "prevents"; text: string;
+}
 /** Something that happened to a client `count` times. */
 interface Incident extends FromNode {
   tenant?: string; clientID?: string; reason: string; count: number; lastAt: number;

@@ -114,8 +114,12 @@ export const linkButton = (page, query, label) =>
  * @param {string | undefined} client
  * @param {string} tenant
  */
-export const clientLink = (client, tenant = currentTenant()) =>
-  (client ? link("client", { tenant, client }, mono(client)) : mono(client));
+export function clientLink(client, tenant = currentTenant()) {
+  if (!client || client === "$api") return mono(client);
+  const [, role, name] = /^\$(sink|source)\/([^/]+)/.exec(client) ?? [];
+  return role ? link("sink", { tenant, role, name }, mono(client))
+    : link("client", { tenant, client }, mono(client));
+}
 
 /**
  * @param {string} summary
