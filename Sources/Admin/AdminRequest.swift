@@ -28,10 +28,11 @@ struct AdminRequest: Sendable {
         var tenant = caller.tenant ?? .standard
         if let text {
             guard let named = TenantName(text) else {
+                let shown = String(shortening: text.utf8)
                 throw .badRequest(
                     "tenantInvalid",
-                    "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' "
-                        + "and '.'")
+                    "'\(CredentialMask.apply(to: shown))' is not a valid tenant name; "
+                        + "use 1 to 64 letters, digits, '-', '_' and '.'")
             }
             tenant = named
         }

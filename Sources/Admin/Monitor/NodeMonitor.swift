@@ -34,6 +34,7 @@ package final class NodeMonitor: Sendable {
         }
         options = Guarded(RunningOptions(configuration))
         gateway[.start] = NodeJournal([JournalEntry(time: wallTime().milliseconds)])
+        gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)])
         gateway[.samples] = samples
         gateway[.logLines] = log.lines
         gateway[.logWarnings] = log.warnings
@@ -52,7 +53,9 @@ package final class NodeMonitor: Sendable {
         var failed: [String] = []
         for case .reloadFailed(let subject, _) in results { failed.append(subject) }
         failedSubjects.withLock { $0 = failed }
-        if let configuration { publishOptions { $0.reload(configuration, failed: failed) } }
+        guard let configuration else { return }
+        publishOptions { $0.reload(configuration, failed: failed) }
+        if failed.isEmpty { gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)]) }
     }
 
     private func publishOptions(after change: (inout RunningOptions) -> Void) {

@@ -114,6 +114,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             inspector.fileRules = parts.rules
             inspector.fileBans = parts.bans
             inspector.hasExternalLogins = parts.options.order.contains { $0 == .jwt || $0 == .http }
+            inspector.isAnonymousOnly = parts.options.order == [.anonymous]
             inspector.hasCallback = parts.external.authoriser != nil
         }
         return inspector

@@ -16,7 +16,8 @@ struct WhyCommand: CtlSubcommand {
     @Option(help: "The size of its payload in bytes.") var size = 0
     @Option(help: "The client ID of the publisher, to check it too.") var publisher: String?
     @Option(help: "The client's user name, to check its bans.") var user: String?
-    @Option(help: "The client's IP address, to check its bans.") var address: String?
+    @Option(help: "The client's IP address, to check its bans and TLS failures.") var address:
+        String?
     @OptionGroup var tenant: TenantOption
     @OptionGroup var options: CtlOptions
 
@@ -59,11 +60,11 @@ struct WhyCommand: CtlSubcommand {
 
     private static func notes(_ response: JSONValue, _ api: APIClient) -> [String] {
         let causes = [
-            ("unreachableNodes", "did not respond, so its drops and refused CONNECTs are missing"),
-            ("outdatedNodes", "runs an older release, so its refused CONNECTs are missing"),
+            ("unreachableNodes", "drops and refusals are missing from nodes that did not respond"),
+            ("outdatedNodes", "refusals are missing from nodes with an older release"),
         ]
         return causes.filter { response[$0.0]?.list?.isEmpty == false }.map {
-            "warning: node \(NodeNames.ifAllowed(api).apply(to: response).cell($0)) \($1)"
+            "warning: \($1): \(NodeNames.ifAllowed(api).apply(to: response).cell($0))"
         }
     }
 }

@@ -8,6 +8,7 @@ import socket
 import urllib.parse
 
 import harness
+from mqtt_client import prefixed
 from test_configuration_api import mosquitto_hash
 
 
@@ -116,6 +117,40 @@ class InspectionTests(harness.ClusterTest):
         self.assertEqual(self.get("/why", key=self.keys["default"], client="typo")["refusals"], [])
         self.assertEqual([one["user"] for one in self.items("/refusals", client="str")], ["somebody"])
         self.assertNotRegex(json.dumps(self.get("/refusals")), "hunter2|c2VjcmV0")
+        self.assertEqual([self.get("/why", client="plain", address=one)["verdict"] for one in (host, "203.0.113.9")],
+                         ["refused", "notConnected"])
+
+    def test_a_later_connection_outdates_a_refusal(self):
+        def verdict(node, password):
+            node.login("fixed", user="found1/ann", password=password)
+            return self.get("/why", client="fixed", tenant="found1")["verdict"]
+
+        self.assertEqual(verdict(self.node, "wrong"), "refused")
+        verdict(self.nodes[1], "pw")
+        harness.wait_until(lambda: "could connect" in self.get("/why", client="fixed")["summary"])
+        self.assertEqual(verdict(self.node, "wrong"), "refused")
+
+    def test_a_client_that_gives_up_during_its_login_is_listed(self):
+        def give_up():
+            body = b"\0\4MQTT\4\xc2\0\0" + b"".join(map(prefixed, ("hasty", "slow/ann", "wrong")))
+            with socket.create_connection(self.node.listeners["tcp"].split(":")) as plain:
+                plain.sendall(bytes([0x10, len(body)]) + body)
+            return [one["tenant"] for one in self.items("/refusals", client="hasty") if "closed" in one["reason"]]
+
+        self.node.api("PUT", "/users/ann?tenant=slow", {"password": "pw"})
+        self.assertEqual(harness.wait_until(give_up)[0], "slow")
+
+    def test_a_denial_names_the_stored_rules(self):
+        self.add_user("denied")
+        self.node.api("PUT", "/rules?tenant=denied", {"text": "default deny\n"})
+        self.client("denied", "a").publish("a")
+        self.assertIn("the stored rules of the tenant", self.items("/drops", tenant="denied")[0]["text"])
+        harness.wait_until(lambda: "the stored rules of the tenant" in self.node.log)
+
+    def test_a_limit_of_zero_gets_a_warning(self):
+        settings = {"TotalConnections": 0, "MsgPubPerSec": "unlimited", "MaximumQoS": 0}
+        (warning,) = self.node.api("PATCH", "/tenants/zero", {"settings": settings}).json["warnings"]
+        self.assertIn("TotalConnections=0 means unlimited", warning)
 
     def test_a_tenant_learns_no_details_of_a_ban_of_the_cluster(self):
         self.nodes[-1].api("POST", "/bans", {"client": "outlaw", "reason": "confidential"})
@@ -238,3 +273,8 @@ class InspectionTests(harness.ClusterTest):
         for path in ("/drops", "/refusals", "/tenants", "/cluster/history", "/cluster/resources", "/cluster/log"):
             self.assertEqual(len(self.get(path)["unreachableNodes"]), 1, path)
         self.assertTrue(self.get("/cluster/history", since=found["time"] - 1)["samples"][0]["partial"])
+
+        self.assertNotIn("ApusNodeLessProtected", alerts())
+        self.nodes[1].options |= {"authentication.order": None, "authentication.passwordFile": None}
+        self.nodes[1].start()
+        harness.wait_until(lambda: alerts().count("ApusNodeLessProtected") == 1)

@@ -34,7 +34,8 @@ enum BanEndpoint {
             guard let parsed = IPNetwork(address ?? network ?? ""), address?.contains("/") != true
             else {
                 throw .invalidRecord(
-                    "write an 'address' like 203.0.113.9, or a 'network' like 203.0.113.0/24")
+                    "write an 'address' like 203.0.113.9, or a 'network' like 203.0.113.0/24, "
+                        + "in which all bits after the prefix are 0")
             }
             return .network(parsed)
         }

@@ -118,7 +118,8 @@ enum TenantEndpoint {
         let name = try request.tenant(named: request.parameters[0])
         let body = try request.decode(PutBody.self)
         let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
-        return response(tenant, try await request.put(tenant, "tenant '\(name)'"), request)
+        let applied = try await request.put(tenant, "tenant '\(name)'")
+        return response(tenant, applied, body.settings, request)
     }
 
     /// Writes the merged settings only if the record is unchanged since it was read, so concurrent
@@ -135,7 +136,7 @@ enum TenantEndpoint {
             let seen: StoredChange.Condition = found.map { .revision($0.revision) } ?? .absent
             if wanted == .always || wanted == seen || wanted == .present && found != nil {
                 if let applied = try await request.change([.checkedPut(tenant, if: seen)]) {
-                    return response(tenant, applied, request)
+                    return response(tenant, applied, body.settings, request)
                 }
             } else if try !isBehind(wanted, request) || attempt == patchAttemptsMax {
                 throw .conditionFailed("tenant '\(name)'")
@@ -188,14 +189,25 @@ enum TenantEndpoint {
     }
 
     private static func response(
-        _ tenant: StoredTenant, _ applied: AppliedChange, _ request: AdminRequest
+        _ tenant: StoredTenant, _ applied: AppliedChange, _ values: [String: SettingJSON]?,
+        _ request: AdminRequest
     ) -> APIResponse {
         let store = request.configurationStore
         var view = View(tenant.name, tenant.settings, applied.revision, store.snapshot)
         view.addAllSettings(tenant.name, store.tenants.snapshot)
-        let warnings = tenant.settings.check().warnings
+        let warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
         view.warnings = warnings.isEmpty ? nil : warnings
         return applied.response(view)
+    }
+
+    /// Whoever sets a limit to 0 may want to stop the tenant, but lifts the limit.
+    private static func zeroWarnings(_ values: [String: SettingJSON]) -> [String] {
+        values.compactMap { name, value -> String? in
+            guard let row = try? SettingTable.row(named: name), value.text != "unlimited",
+                (try? row.parse(value.text)) == .number(0), row.text(.number(0)) == "unlimited"
+            else { return nil }
+            return "\(row.name)=0 means unlimited; to stop a tenant, give it a 'deny connect' rule"
+        }.sorted()
     }
 
     // MARK: Deletion

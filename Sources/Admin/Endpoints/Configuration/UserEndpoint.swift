@@ -221,9 +221,12 @@ enum UserEndpoint {
         let store = request.configurationStore
         var warnings: [String] = []
         if !store.admitsUsers {
+            let problem =
+                request.inspector.isAnonymousOnly
+                ? "stored users cannot log in where anonymous clients cannot"
+                : "stored users cannot log in at this node"
             warnings.append(
-                "stored users cannot log in at this node; add 'store' to authentication.order on "
-                    + "every node and reload")
+                problem + "; add 'store' to authentication.order on every node and reload")
         }
         for tenant in Set(users.map(\.tenant)).sorted() where !store.tenants.isKnown(tenant) {
             if !store.tenants.admits(tenant) {

@@ -15,9 +15,14 @@ extension AdminClient {
         )
     }
 
-    /// Sends the request to every worker of every reachable node that knows it.
-    func askEveryWorker(_ request: DiagnosticRequest) async throws(Problem) -> ClusterResponses {
+    /// Sends the request to every worker of every reachable node that knows it. It does not wait
+    /// again for the other nodes in `silent`.
+    func askEveryWorker(
+        _ request: DiagnosticRequest, skipping silent: Set<UInt64> = []
+    ) async throws(Problem) -> ClusterResponses {
         var (responses, firsts) = try await recipients(of: request, only: nil)
+        responses.unreachable.formUnion(silent)
+        firsts.removeAll { $0.node != adminGateway.node && silent.contains($0.node.rawValue) }
         let others = try await ask(request, at: firsts, &responses)
         _ = try await ask(request, at: others, &responses)
         guard !responses.outcomes.isEmpty else { throw .busy }

@@ -16,14 +16,11 @@ struct ConnectDiagnosis {
         (history.clientID, history.isExactID) = (query.receiver.clientID, true)
         responses = try await request.client.askEveryWorker(.refusals(history))
         guard session?.isOnline != true else { return }
-        // A client that was connected after a refusal has overcome it.
-        let open = responses.refusals.map(\.refusal).filter {
-            $0.lastAt >= session?.offlineSince ?? 0
-        }
+        let refusals = responses.refusals.map(\.refusal)
         let tenant = query.receiver.tenant
-        let own = open.first { $0.tenant == tenant }
+        let own = refusals.first { $0.tenant == tenant }
         // If the client has a session here, one in another tenant is a different client.
-        let last = session == nil ? open.first : own
+        let last = session == nil ? refusals.first : own
         for refusal in own == last ? [own] : [own, last] {
             let client = request.inspector.identity(
                 login: query.user ?? refusal?.user ?? session?.user.text ?? "",
@@ -35,7 +32,48 @@ struct ConnectDiagnosis {
                 findings.append(Finding("banned", .mayPrevent, text))
             }
         }
-        if let last { findings.append(Finding("connectRefused", .none, Self.describe(last))) }
+        let seen = max(session?.offlineSince ?? 0, try await lastSeen(query, last, request))
+        if let last, last.lastAt >= seen {
+            findings.append(Finding("connectRefused", .none, Self.describe(last)))
+        } else if seen > 0, last != nil || query.topic.isEmpty {
+            let text = "Its last connection was accepted, and ended at "
+            findings.append(
+                Finding("lastSeen", .none, text + "\(WallTime(milliseconds: seen).utcText)."))
+        }
+        guard history.maySeeAllTenants else { return }
+        (history.clientID, history.limit) = ([], AdminLimits.pageMax)
+        let nameless = try await request.client.askEveryWorker(
+            .refusals(history), skipping: responses.unreachable
+        ).refusals
+        let later = nameless.map(\.refusal).filter { $0.lastAt >= max(seen, last?.lastAt ?? 0) }
+        if let address = query.address {
+            addNameless(later.first { $0.address == address }, code: "addressRefused")
+        } else if findings.isEmpty, query.topic.isEmpty {
+            addNameless(later.first, code: "namelessRefusal")
+        }
+    }
+
+    /// When the client's last accepted connection ended, or 0 if that is not known.
+    private func lastSeen(
+        _ query: WhyQuery, _ refusal: RecentRefusal?, _ request: AdminRequest
+    ) async throws(Problem) -> UInt64 {
+        var latest: UInt64 = 0
+        for tenant in Set([query.receiver.tenant, refusal?.tenant ?? query.receiver.tenant]) {
+            let name = AdminSessionName(tenant: tenant, clientID: query.receiver.clientID)
+            let times = try await request.client.askEveryWorker(
+                .lastSeen(name), skipping: responses.unreachable)
+            for case (_, .time(let time)) in times.outcomes { latest = max(latest, time) }
+        }
+        return latest
+    }
+
+    /// A connection that fails in TLS has no client ID, so only its address can identify it.
+    private mutating func addNameless(_ refusal: RecentRefusal?, code: String) {
+        guard let refusal else { return }
+        let text =
+            "A connection without a client ID, which may be this client, failed at "
+            + "\(WallTime(milliseconds: refusal.lastAt).utcText) from \(refusal.peer): "
+        findings.append(Finding(code, .none, text + "\(refusal.shownReason)."))
     }
 
     private static func describe(_ refusal: RecentRefusal) -> String {
@@ -55,6 +93,8 @@ struct ConnectDiagnosis {
             ("storeUnavailable", "unknown", "Unknown: the session cannot be examined."),
             ("otherTenant", "notConnected", "The client has a session in another tenant."),
             ("connectRefused", "refused", "The client is not connected. A CONNECT was refused."),
+            ("addressRefused", "refused", "A connection from the client's address was refused."),
+            ("lastSeen", "notConnected", "The client could connect, but is not connected now."),
         ]
         for (code, verdict, summary) in verdicts where findings.contains(where: { $0.code == code })
         {
@@ -62,7 +102,7 @@ struct ConnectDiagnosis {
         }
         let isComplete = missing.unreachable.isEmpty && missing.outdated.isEmpty
         let rest =
-            isComplete ? "No ban or refusal is known." : "A missing node may have refused it."
+            isComplete ? "No ban or refusal names it." : "A missing node may have refused it."
         return ("notConnected", "The client is not connected to this tenant. " + rest)
     }
 }

@@ -150,6 +150,11 @@ extension Worker {
         case .inputLimit:
             reportRefusal(EventCause("the packet is too large", packetSizeOption(session)))
         case .peerClosed, .failed, .byUs:
+            if !isLive, session.pointee.phase != .awaitsConnect {
+                let cause = RefusalHistory.abandoned(in: session.pointee.phase)
+                events.refusals.add(
+                    session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+            }
             // A connection reset by the client is routine, not a rejection.
             let isRoutine =
                 event.kind == .clientChannelError || session.pointee.isHealthCheck(endedBy: event)

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import Policy
 
 /// Responds to each `DiagnosticRequest`.
@@ -8,6 +9,7 @@ extension AdminHandler {
             let workers = UInt16(clamping: worker.host.workers)
             respond(ticket, .diagnostic(DiagnosticResponse(workers: workers, outcome)))
         }
+        let (rules, tenants) = (worker.port.accessInspector, worker.options.tenants)
         switch request {
         case .check(let check):
             guard let token = check.token else {
@@ -18,7 +20,7 @@ extension AdminHandler {
             }
         case .drops(let name, let topic, let publisher):
             let drops = worker.events.history.drops(
-                for: name, topic: topic, publisher: publisher,
+                for: name, topic: topic, publisher: publisher, rules: rules,
                 worker.tenants.settings(for: name.tenant))
             finish(.drops(drops))
         case .tenants:
@@ -32,10 +34,14 @@ extension AdminHandler {
             worker.advanceTracer()
         case .recentDrops(let query):
             finish(
-                .recentDrops(worker.events.history.drops(query, worker.options.tenants.settings)))
+                .recentDrops(worker.events.history.drops(query, rules: rules, tenants.settings)))
         case .refusals(let query):
             finish(
-                .refusals(worker.events.refusals.refusals(query, worker.options.tenants.settings)))
+                .refusals(worker.events.refusals.refusals(query, rules: rules, tenants.settings)))
+        case .lastSeen(let name):
+            let hash = MessageRecord.publisherHash(
+                tenant: name.tenant.bytes, clientID: name.clientID)
+            finish(.time(worker.events.lastSeen.time(of: hash)))
         case .usage(let start, let limit):
             finish(.usage(TenantUsage.list(worker.options.accounts, from: start, limit: limit)))
         case .will(let name):

@@ -27,17 +27,19 @@ package enum DiagnosticRequest: Equatable, Sendable {
     case startWatch(TraceName, TraceOptions)
     /// The entries of one of the node's journals, from a time on.
     case journal(JournalEntry.Topic, from: UInt64)
+    /// See `LastSeenTable`.
+    case lastSeen(AdminSessionName)
 
     private enum Kind: UInt8 {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
-        case recentDrops, refusals, usage, will, startWatch, journal
+        case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
     package var requiredVersion: ClusterVersion? {
         switch self {
         case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
-        case .recentDrops, .refusals, .usage, .will, .startWatch, .journal: .isolation
+        case .recentDrops, .refusals, .usage, .will, .startWatch, .journal, .lastSeen: .isolation
         }
     }
 
@@ -73,6 +75,9 @@ package enum DiagnosticRequest: Equatable, Sendable {
             writer.append(Kind.usage.rawValue)
             writer.append(text: start)
             writer.append(amount: limit)
+        case .lastSeen(let name):
+            writer.append(Kind.lastSeen.rawValue)
+            name.encode(into: &writer)
         case .will(let name):
             writer.append(Kind.will.rawValue)
             name.encode(into: &writer)
@@ -104,6 +109,7 @@ package enum DiagnosticRequest: Equatable, Sendable {
         case .recentDrops: self = .recentDrops(try HistoryQuery(bytes, &reader))
         case .refusals: self = .refusals(try HistoryQuery(bytes, &reader))
         case .usage: self = .usage(from: try reader.text(bytes), limit: try reader.amount(bytes))
+        case .lastSeen: self = .lastSeen(try AdminSessionName(bytes, &reader))
         case .will: self = .will(try AdminConnectionName(bytes, &reader))
         case .startWatch:
             self = .startWatch(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))

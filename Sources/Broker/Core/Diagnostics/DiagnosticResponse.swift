@@ -24,11 +24,13 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case usage([TenantUsage])
         case will(WillSummary?)
         case entries([JournalEntry])
+        /// Milliseconds since 1970, or 0.
+        case time(UInt64)
     }
 
     private enum Kind: UInt8 {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
-        case recentDrops, refusals, usage, will, entries
+        case recentDrops, refusals, usage, will, entries, time
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -65,6 +67,9 @@ package struct DiagnosticResponse: Equatable, Sendable {
                 $1.encode(into: &$0)
                 $0.append(text: $1.tenant)
             }
+        case .time(let time):
+            writer.append(Kind.time.rawValue)
+            writer.append(bigEndian: time)
         case .will(let will):
             writer.append(Kind.will.rawValue)
             writer.append(optional: will) { $1.encode(into: &$0) }
@@ -108,6 +113,7 @@ package struct DiagnosticResponse: Equatable, Sendable {
                     drop.tenant = try reader.text(bytes)
                     return drop
                 })
+        case .time: outcome = .time(try reader.readUInt64(bytes))
         case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
         case .refusals:
             outcome = .refusals(

@@ -11,6 +11,7 @@ package struct EventReporter: ~Copyable {
     var platform = PlatformEventQueue()
     var history = DropHistory()
     var refusals = RefusalHistory()
+    var lastSeen = LastSeenTable()
     /// Nil unless a trace is running.
     var tracer: Tracer?
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.
@@ -104,13 +105,16 @@ package struct EventReporter: ~Copyable {
 
     /// Returns this turn's records, each with its cause and the values of the options it names.
     mutating func takeRecords(
-        _ limits: NodeLimits, _ tenants: borrowing TenantRegistry
+        _ limits: NodeLimits, _ tenants: borrowing TenantRegistry, rules: () -> AccessInspector?
     ) -> [EventRecord] {
         var records = queue.flush()
         for (index, record) in records.enumerated() {
             guard
                 var cause = record.cause ?? record.drop?.reason.cause ?? record.event.standardCause
             else { continue }
+            if cause.blamesRules, let inspector = rules() {
+                cause = inspector.namingRuleSets(in: cause, of: record.tenant)
+            }
             for (position, option) in cause.options.enumerated() {
                 cause.options[position] = Self.withValue(option, record, limits, tenants)
             }

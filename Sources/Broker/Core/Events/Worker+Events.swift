@@ -177,6 +177,7 @@ extension Worker {
     /// Called when an established connection ends. Counts and reports everything that is lost with
     /// it.
     func recordSessionEnd(_ session: SessionHandle) {
+        events.lastSeen.record(session.pointee.publisherHash, at: wallTime.milliseconds)
         dropAcknowledgements(session)
         guard !session.pointee.windows.isStored else { return }
         while !session.pointee.windows.queue.isEmpty {

@@ -75,7 +75,9 @@ extension Worker {
 
     /// Returns this turn's events, each with its cause and the values of the options that the cause
     /// names.
-    package func takeEvents() -> [EventRecord] { events.takeRecords(limits, tenants) }
+    package func takeEvents() -> [EventRecord] {
+        events.takeRecords(limits, tenants) { port.accessInspector }
+    }
 
 }
 

@@ -7,6 +7,8 @@ package struct AccessInspector: Sendable {
     /// Whether a token or a callback can give a login its tenant and further rules.
     package internal(set) var hasExternalLogins = false
     package internal(set) var hasCallback = false
+    /// Whether `anonymous` is the only method, so that a client may claim most names.
+    package internal(set) var isAnonymousOnly = false
     var fileRules: AccessTable?
     var fileBans = BanTable()
     var passwords: PasswordAuthenticator?
@@ -73,6 +75,20 @@ package struct AccessInspector: Sendable {
 
     // MARK: Rules
 
+    /// The loops blame the rule file for every denial. This names the sets that a tenant has.
+    package func namingRuleSets(in cause: EventCause, of tenant: String) -> EventCause {
+        guard cause.blamesRules else { return cause }
+        let stored = store.ruleTables
+        var sets = stored[nil] == nil ? [] : ["the cluster"]
+        if let name = TenantName(tenant), stored[name] != nil { sets.append("the tenant") }
+        guard !sets.isEmpty else { return cause }
+        var named = cause
+        named.text += fileRules == nil ? "; see" : "; see also"
+        named.text += " the stored rules of " + sets.joined(separator: " and ")
+        if fileRules == nil { named.options = [] }
+        return named
+    }
+
     /// The rules that are in force for a client.
     package func trial(of client: ClientIdentity) -> RuleTrial {
         var trial = RuleTrial(client)
@@ -82,4 +98,8 @@ package struct AccessInspector: Sendable {
         trial.tables[.tenant] = stored[client.tenant]?.table
         return trial
     }
+}
+
+extension EventCause {
+    package var blamesRules: Bool { options.first == "authorisation.file" }
 }

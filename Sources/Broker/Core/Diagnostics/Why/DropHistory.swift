@@ -125,7 +125,8 @@ package struct DropHistory {
     /// Returns the most relevant drops for a receiver, for a shared group that matches the topic,
     /// and of the topic before a receiver was chosen. `publisher` is empty if it is not known.
     package func drops(
-        for name: AdminSessionName, topic: [UInt8], publisher: [UInt8], _ settings: TenantSettings
+        for name: AdminSessionName, topic: [UInt8], publisher: [UInt8],
+        rules: AccessInspector? = nil, _ settings: TenantSettings
     ) -> [RecentDrop] {
         let (receiver, sender) = (BucketHash.hash(name.clientID), BucketHash.hash(publisher))
         let topicHash = BucketHash.hash(topic)
@@ -151,14 +152,16 @@ package struct DropHistory {
         found.sort { $0.drop.isMoreRelevant(than: $1.drop) }
         return found.prefix(DiagnosticLimits.dropsShown).map { one in
             var drop = one.drop
-            drop.cause = one.cause.explained(settings)
+            let cause = rules?.namingRuleSets(in: one.cause, of: name.tenant.text) ?? one.cause
+            drop.cause = cause.explained(settings)
             return drop
         }
     }
 
     /// Returns the newest drops, with their tenants. No Local is left out: it loses nothing.
     package func drops(
-        _ query: HistoryQuery, _ settings: (TenantName) -> TenantSettings
+        _ query: HistoryQuery, rules: AccessInspector? = nil,
+        _ settings: (TenantName) -> TenantSettings
     ) -> [RecentDrop] {
         let matches = query.matcher()
         let found = table.entries {
@@ -168,7 +171,8 @@ package struct DropHistory {
         return found.prefix(query.limit).map { entry in
             var drop = entry.summary()
             drop.tenant = entry.tenant
-            drop.cause = entry.cause.explained(settings(TenantName(entry.tenant) ?? .standard))
+            let cause = rules?.namingRuleSets(in: entry.cause, of: entry.tenant) ?? entry.cause
+            drop.cause = cause.explained(settings(TenantName(entry.tenant) ?? .standard))
             return drop
         }
     }

@@ -94,6 +94,12 @@ package struct RefusalHistory {
         add(attempt, event, because: cause, at: time)
     }
 
+    /// The cause for a client that has not waited for its CONNACK.
+    static func abandoned(in phase: SessionPhase) -> EventCause {
+        let step = phase == .authenticating ? "its login was checked" : "its session was opened"
+        return EventCause("the client closed the connection while \(step)")
+    }
+
     private static func cause(inFieldsOf event: Event) -> EventCause {
         for case (_, .text(let text)) in event.fields { return EventCause(text) }
         return EventCause(event.kind.name)
@@ -101,7 +107,8 @@ package struct RefusalHistory {
 
     /// Newest first.
     package func refusals(
-        _ query: HistoryQuery, _ settings: (TenantName) -> TenantSettings
+        _ query: HistoryQuery, rules: AccessInspector? = nil,
+        _ settings: (TenantName) -> TenantSettings
     ) -> [RecentRefusal] {
         let matches = query.matcher()
         let found = table.entries {
@@ -110,7 +117,9 @@ package struct RefusalHistory {
         }
         return found.prefix(query.limit).map { entry in
             var refusal = entry.refusal
-            refusal.reason = entry.cause.explained(settings(refusal.tenant))
+            let cause =
+                rules?.namingRuleSets(in: entry.cause, of: refusal.tenant.text) ?? entry.cause
+            refusal.reason = cause.explained(settings(refusal.tenant))
             return refusal
         }
     }
