@@ -109,6 +109,19 @@ struct RebalanceTests {
         #expect(run?.nodes.map(\.isShedding) == [false, false, false])
     }
 
+    @Test("a round lasts while its clients keep arriving")
+    func slowClients() throws {
+        let stage = try cluster()
+        let clients = (0..<3).map { stage.client("device-\($0)") }
+        _ = rebalance(stage, clients)
+        for (client, worker) in zip(clients.filter { !$0.isConnected }, [2, 4]) {
+            stage.pass(clients, for: .seconds(12))
+            stage.connect(client, to: worker)
+        }
+        stage.pass(clients, for: .seconds(2))
+        #expect(RebalanceRun(RigAdminClient(stage.rig).ask(.rebalance(.show)))?.phase == .completed)
+    }
+
     @Test("a rebalance is refused before the upgrade is finalized")
     func outdated() throws {
         let stage = try RigStage(workers: 1) { $0.nodes = 3 }

@@ -127,8 +127,15 @@ class HAProxyTests(harness.ClusterTest):
                 wait_until(lambda: new.api("POST", "/publish", message).status == 200)
                 sent.add(message["payload"].encode())
 
+        def rebalance():
+            for options in [("--delay", "2s")] + [("--status",)] * 9:
+                done = new.ctl("cluster", "rebalance", "--wait", "--wait-timeout", "30s", "--json", *options)
+                if "not complete after" not in done.stderr:
+                    break
+            return done
+
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            command = pool.submit(new.ctl, "cluster", "rebalance", "--wait", "--delay", "2s", "--json")
+            command = pool.submit(rebalance)
             while not command.done():
                 fleet.serve(publish)
                 publish(2 * len(sent) % CLIENTS)
@@ -137,7 +144,6 @@ class HAProxyTests(harness.ClusterTest):
         wait_until(lambda: fleet.serve(publish) or sent <= fleet.received, "every message has arrived")
         after = list(map(count, self.cluster.nodes))
         print(f"clients {before} -> {after}, {len(fleet.moved)} moved, {len(sent)} messages")
-        print(command.result().stderr if CLIENTS > 1000 else "", end="")
         for clients in after:
             self.assertAlmostEqual(clients, CLIENTS / 4, delta=0.15 * CLIENTS / 4)
         run = json.loads(command.result().stdout)

@@ -19,7 +19,7 @@ struct RebalanceCoordinator {
 
     private var members: [NodeID: LivenessEpoch] = [:]
     private var reports: [NodeID: (report: ShedReport, receivedAt: Instant)] = [:]
-    /// When the phase began. A grant, or an obstacle while waiting, starts it again.
+    /// When the phase began. A grant, arrivals, or an obstacle while waiting, starts it again.
     private var since: Instant
     /// The last tick without an obstacle, and the last such tick that had a plan.
     private var wellAt: Instant
@@ -27,6 +27,8 @@ struct RebalanceCoordinator {
     private var lastObstacle = ""
     /// Thousandths of a disconnect that the rate allows and that have not been granted.
     private var credit = 0
+    /// The arrivals when they last prolonged the round.
+    private var knownArrivals = 0
     /// The totals of the run before this round.
     private var earlier = (disconnected: 0, atRisk: 0)
 
@@ -50,7 +52,9 @@ struct RebalanceCoordinator {
             let limit =
                 leavesNoReadyNode(run, now) ? RebalanceLimits.outageMax : RebalanceLimits.pauseMax
             if now - wellAt >= limit { run.enter(.waiting) }
-            if run.phase == .waiting { (since, run.obstacle) = (now, obstacle) }
+            // A busy node may miss a report or a lease now and then.
+            let isLasting = now - wellAt >= RebalanceLimits.outageMax
+            if run.phase == .waiting, isLasting { (since, run.obstacle) = (now, obstacle) }
             return nil
         }
         (wellAt, run.obstacle) = (now, "")
@@ -162,6 +166,7 @@ struct RebalanceCoordinator {
             run.remaining += max(count - target, 0)
         }
         run.plans += 1
+        knownArrivals = 0
         (run.phase, since, earlier) = (.announcing, now, (run.disconnected, run.atRisk))
         return nil
     }
@@ -214,6 +219,10 @@ struct RebalanceCoordinator {
 
     private mutating func reviewRound(_ run: inout RebalanceRun, _ now: Instant) -> Outcome? {
         let (sent, arrived) = (run.disconnected - earlier.disconnected, arrivals(in: run))
+        // Slow clients get more time, but a trickle of new ones must not keep nodes unready.
+        if arrived - knownArrivals > sent / 10, arrived < sent {
+            (knownArrivals, since) = (arrived, now)
+        }
         let isDone =
             run.remaining == 0 && arrived >= sent - sent / 100
             && run.nodes.allSatisfy { self[$0].handled >= $0.granted }

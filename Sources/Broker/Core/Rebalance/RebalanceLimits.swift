@@ -19,7 +19,7 @@ package enum RebalanceLimits {
     /// How long the cluster must be well after a failure. Its clients reconnect meanwhile.
     static let calmTime = Duration.seconds(5)
     static let waitMax = Duration.seconds(60)
-    /// How long a round waits for clients after its last disconnect.
+    /// How long a round waits for the next tenth of its clients, after its last disconnect.
     static let returnTime = Duration.seconds(20)
     /// At most the disconnects of this many seconds may lack an arrival at another node.
     static let absentSeconds = 10
