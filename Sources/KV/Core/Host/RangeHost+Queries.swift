@@ -168,7 +168,8 @@ extension RangeHost {
                 return
             }
             let operations = 1 &+ whole.byteCount / RangeLimits.messageBytesPerCommand
-            if wantsLeader, replica.balance.meter.count(operations) {
+            // An owner resync is not load: the balancer would move the new leader again, forever.
+            if wantsLeader, replica.ownerResync == nil, replica.balance.meter.count(operations) {
                 let key = whole.extracting(message.key.range)
                 sampleMessage(to: replica, key: key, operations: operations)
             }
