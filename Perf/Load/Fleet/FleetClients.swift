@@ -14,13 +14,16 @@ final class FleetClients {
         var timer = TimerID.none
         var isReady = false
         var hasSubscribed = false
+        var hasAbandonedConnect = false
         var failures = 0
         /// Why the client has closed its connection.
         var complaint: String?
     }
 
     private static let keepAliveSeconds = 300
-    private static let attemptTimeout = Duration.seconds(30)
+    /// The timeouts of the TCP handshake, and of CONNACK and SUBACK together.
+    private static let connectTimeout = Duration.seconds(30)
+    private static let responseTimeout = Duration.seconds(60)
     /// A client tries another node after this many failures, as it would behind a load balancer.
     private static let attemptsPerNode = 4
     private static let payloadBytes = 64
@@ -40,7 +43,7 @@ final class FleetClients {
         numbers = plan.clients(of: generator)
         random = SeededRandom(seed: UInt64(generator))
         options.source = PeerAddress(FleetPlan.generatorAddress(generator), port: 0)
-        options.timeout = Self.attemptTimeout
+        options.timeout = Self.connectTimeout
         clients = numbers.map { number in
             // Every node gets the same mix, and a will is independent of the kind of session.
             let round = number / plan.frontNodes
@@ -74,7 +77,7 @@ final class FleetClients {
                 topic: name("status/", index), payload: [0], qos: .atLeastOnce, retain: false)
         }
         send(index) { packet.encode(into: &$0) }
-        setTimer(index, Self.attemptTimeout)
+        setTimer(index, Self.responseTimeout)
     }
 
     /// Handles a failed attempt or a lost connection.
@@ -99,7 +102,10 @@ final class FleetClients {
 
     func timerFired(_ index: Int) {
         if clients[index].connection == .none { return open(index) }
-        guard clients[index].isReady else { return close(index, "no response in time") }
+        guard clients[index].isReady else {
+            clients[index].hasAbandonedConnect = true
+            return close(index, "no response in time")
+        }
         send(index) { PingEncoding.pingreq(into: &$0) }
         setTimer(index, .seconds(Self.keepAliveSeconds))
     }
@@ -164,7 +170,13 @@ final class FleetClients {
             let code = packet.reasonCode
             ledger.acknowledge(packet.packetID, of: index, isAccepted: !code.isFailure)
             if code.isFailure { ledger.counts.failures["PUBACK \(code)", default: 0] += 1 }
-        case .disconnect(let packet): close(index, "DISCONNECT \(packet.reasonCode)")
+        case .disconnect(let packet):
+            if packet.reasonCode == .sessionTakenOver, clients[index].isReady,
+                clients[index].hasAbandonedConnect
+            {
+                ledger.counts[.takenOver] += 1
+            }
+            close(index, "DISCONNECT \(packet.reasonCode)")
         case .pingresp: break
         case .connect, .subscribe, .unsubscribe, .unsuback, .pingreq, .auth:
             close(index, "an unexpected packet")

@@ -8,6 +8,8 @@ package struct FleetCounts: Codable, Sendable {
         case ready, readyOnLastNode
         /// Connections that ended after their client was ready, and sessions that were not resumed.
         case connectionsLost, sessionsLost
+        /// Lost connections that a late CONNECT of the same client, which had timed out, took over.
+        case takenOver
         case published, acknowledged, received, duplicates
         /// Publishes that were refused, or whose connection ended before the PUBACK.
         case unconfirmed

@@ -171,7 +171,10 @@ package final class FleetRun {
         let open = counts[.published] - counts[.acknowledged] - counts[.unconfirmed]
         let faults: [(what: String, count: Int?)] = [
             ("clients not connected", plan.connections - counts[.ready]),
-            ("connections lost on running nodes", counts[.connectionsLost] - killed),
+            (
+                "connections lost on running nodes",
+                counts[.connectionsLost] - counts[.takenOver] - killed
+            ),
             ("persistent sessions lost", counts[.sessionsLost]),
             ("publishes without a response", open),
             ("acknowledged messages lost for persistent sessions", counts[.owedToPersistent]),
