@@ -207,7 +207,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             return false
         }
         let pause = max(
-            traits.gate.pauseAfterConnect(now: loop.now),
+            max(traits.gate.pauseAfterConnect(now: loop.now), worker.acceptPause),
             options.load.pauseAfterConnect(worker.limits, now: loop.now))
         if pause > .zero { loop.pauseAccepting(listener, for: pause) }
         return true

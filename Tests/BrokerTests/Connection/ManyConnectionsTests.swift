@@ -42,6 +42,23 @@ struct ManyConnectionsTests {
         #expect(devices.count { $0.connack?.reasonCode == .serverBusy } == 10)
     }
 
+    @Test("while the ranges are slow, the window stays shut and the listeners pause")
+    func slowRanges() throws {
+        let stage = try RigStage(workers: 1) { $0.nodes = 3 }
+        let (rig, worker) = (stage.rig, stage.rig.rigWorkers[0].worker)
+        stage.pass([], turns: 200)
+        rig.setHostFaults(percent: 100)
+        let (count, start) = (storm(3 * WorkerLimits.connectingMax, rig).count, rig.now)
+        stage.pass([], turns: 10)
+        #expect(worker.acceptPause == .zero)
+        stage.settle([]) { rig.now >= start + .seconds(1) }
+        #expect(worker.load.operations < 2 * WorkerLimits.connectingMax)
+        #expect(worker.acceptPause > .zero)
+        rig.setHostFaults(percent: 0)
+        #expect(rig.run(10_000) { worker.metrics.sessionsLive == count })
+        #expect(worker.acceptPause == .zero)
+    }
+
     @Test("owners are announced, and silent clients disconnected, over several turns")
     func slices() throws {
         let stage = try RigStage(workers: 2)
@@ -56,12 +73,12 @@ struct ManyConnectionsTests {
             ).encode(into: &$0)
         }
         // The leader repeats its request, which must not restart the scan.
-        let turns = (0..<2).map { _ in
+        let turns = (0..<3).map { _ in
             rig.skip(.milliseconds(1))
             return rig.reply(of: 0, to: request.block(to: worker.address).bytes.array, from: 1)
         }
-        #expect(turns.map { Rig.count(.ownerResyncDone, in: $0) } == [0, 1])
-        #expect(Rig.count(.ownerAnnounce, in: turns[0] + turns[1]) == count)
+        #expect(turns.map { Rig.count(.ownerResyncDone, in: $0) } == [0, 1, 0])
+        #expect(Rig.count(.ownerAnnounce, in: Array(turns.joined())) == count)
 
         rig.skip(.seconds(100))
         stage.settle([]) { worker.metrics.sessionsLive < count }

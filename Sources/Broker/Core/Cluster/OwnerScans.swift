@@ -6,7 +6,7 @@ import KV
 ///
 /// Requests are served in order of arrival, so a connection whose range has split meanwhile is
 /// announced to its newest leader last. Owned by one worker. It holds at most one request for
-/// each inbox range.
+/// each inbox range, and one that it has finished.
 struct OwnerScans {
     /// What the worker does next.
     enum Step {
@@ -15,11 +15,23 @@ struct OwnerScans {
         case finish(OwnerResyncRequest)
     }
 
+    private struct Scan {
+        let request: OwnerResyncRequest
+        let buckets: Range<Int>
+        var nextCell = 0
+        var announced = 0
+    }
+
     /// The costs of hashing a client ID and of an announcement, in visited cells.
     private static let hashCost = 16
     private static let announcementCost = 64
 
-    private var scans: [(request: OwnerResyncRequest, buckets: Range<Int>, nextCell: Int)] = []
+    /// A leader repeats its request while it reads a long response. After this many announcements,
+    /// repetitions are therefore ignored for `RangeLimits.ownerResyncRepeatMax`.
+    private static let longResponseMin = 256
+
+    private var scans: [Scan] = []
+    private var finished: [(request: OwnerResyncRequest, ignoredUntil: Instant)] = []
     private var sessionBuckets = SessionBuckets()
     /// What remains of the budget of the turn at `turnTime`.
     private var budget = 0
@@ -27,12 +39,16 @@ struct OwnerScans {
 
     var isEmpty: Bool { scans.isEmpty }
 
-    /// Replaces an unfinished scan of the same range. Returns false, and lets that scan continue,
-    /// if the leader has only repeated its request.
-    mutating func begin(_ request: OwnerResyncRequest) -> Bool {
-        guard !scans.contains(where: { $0.request == request }) else { return false }
+    /// Replaces an unfinished scan of the same range. Returns false, and does nothing, if the
+    /// leader has only repeated its request.
+    mutating func begin(_ request: OwnerResyncRequest, now: Instant) -> Bool {
+        finished.removeAll { $0.ignoredUntil <= now }
+        guard !(scans.map(\.request) + finished.map(\.request)).contains(request) else {
+            return false
+        }
+        finished.removeAll { $0.request.range == request.range }
         scans.removeAll { $0.request.range == request.range }
-        scans.append((request, InboxKeys.buckets(in: request.bounds), 0))
+        scans.append(Scan(request: request, buckets: InboxKeys.buckets(in: request.bounds)))
         return true
     }
 
@@ -58,9 +74,14 @@ struct OwnerScans {
             else { continue }
             budget -= Self.announcementCost
             scans[0].nextCell = cell + 1
+            scans[0].announced += 1
             return .announce(session, scans[0].request)
         }
-        return .finish(scans.removeFirst().request)
+        let scan = scans.removeFirst()
+        if scan.announced >= Self.longResponseMin {
+            finished.append((scan.request, now + RangeLimits.ownerResyncRepeatMax))
+        }
+        return .finish(scan.request)
     }
 
     /// The inbox bucket of the session in a cell, or nil if it has not owned a client ID yet.

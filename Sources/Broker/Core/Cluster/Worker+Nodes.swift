@@ -78,7 +78,7 @@ extension Worker {
                 sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
-        guard cluster.ownerScans.begin(wanted) else { return }
+        guard cluster.ownerScans.begin(wanted, now: now) else { return }
         client.repeatQueries(to: .inbox, in: wanted.bounds)
         _ = continueOwnerScans()
     }

@@ -30,9 +30,7 @@ struct InputScheduler {
     var mail: MailBackpressure
     /// The filters that are being changed, and the connections whose next packet changes more.
     var subscribing = TenantWindows<SubscriptionWork>(limit: WorkerLimits.subscribingFiltersMax)
-    /// The claims and attaches in flight, and the CONNECTs that wait to send theirs. At most
-    /// `WorkerLimits.connectionsMax` wait, including those that have closed since.
-    var connecting = TenantWindows<SessionRef>(limit: WorkerLimits.connectingMax)
+    var connecting = ConnectQueue()
 
     init(turnDeliveries: Int, node: NodeID) {
         mail = MailBackpressure(node: node)

@@ -128,14 +128,20 @@ extension Worker {
         }
         agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
         if input.connecting.isOpen(session.pointee.tenant) { return claim(session) }
-        guard input.connecting.waiterCount < WorkerLimits.connectionsMax else {
+        guard !input.connecting.isFull else {
             return rejectAtAdmission(.serverBusy, .connectStorm, session)
         }
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
         // Only a read shows that the client has given up.
         port.resumeInput(session.pointee.connection)
-        input.connecting.wait(session.ref, of: session.pointee.tenant, now: now)
+        input.connecting.wait(session, now: now)
+    }
+
+    /// How long a listener should pause after a new connection, because the ranges are behind. A
+    /// single node needs no pause: it has no links, and its ranges run on the loops that accept.
+    package var acceptPause: Duration {
+        host.isClustered ? input.connecting.acceptPause(now: now) : .zero
     }
 
     /// Continues the CONNECTs that have waited for their tenant's window.
@@ -226,7 +232,10 @@ extension Worker {
                 bindsPrincipal: settings.clientIDBoundToPrincipal,
                 sparesOwner: host.isClustered && sendBuffer.versions.active >= .isolation
                     && session.pointee.cold?.handshake.isTakeover == false))
-        var charge = input.connecting.charge(1, to: session.pointee.tenant)
+        // A takeover waits for another connection, which says nothing about the load of the range.
+        let isTakeover = session.pointee.cold?.handshake.isTakeover == true
+        var charge =
+            isTakeover ? WindowCharge.none : input.connecting.charge(session.pointee.tenant)
         let isSent = sendQuery(
             .inbox, InboxKeys.routingKey(name), .claim(session.ref, name, charge),
             query.encoded)

@@ -36,7 +36,7 @@ extension Worker {
                 for: session.pointee.tenant, in: tenants, now: now)
         }
         cold.handshake.queueLimits = command.limits
-        var charge = input.connecting.charge(1, to: session.pointee.tenant)
+        var charge = input.connecting.charge(session.pointee.tenant)
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .attach(session.ref, charge)
         ) { InboxCommand.attach(command).encode(into: &$0) }

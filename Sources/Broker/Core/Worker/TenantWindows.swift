@@ -13,7 +13,7 @@ struct WindowCharge {
 /// Limits the work of one kind that each tenant has in progress, and holds the work that waits.
 /// Ranges serve requests in order of arrival, so this bounds how long one tenant delays another.
 ///
-/// A window that stays full for `WorkerLimits.windowBlockedMax` forgets its charges. They may wait
+/// A window that stays full for `blockedMax` forgets its charges. They may wait
 /// for a range that is unavailable, which must not block the tenant's work on other ranges.
 ///
 /// Owned by one worker. Holds one account per tenant; the owner bounds the waiters.
@@ -28,11 +28,15 @@ struct TenantWindows<Waiter> {
     }
 
     private let limit: Int
+    private let blockedMax: Duration
     /// Indexed by tenant slot.
     private var accounts: [Account] = []
     private var waiters = TenantRotation<Waiter>()
 
-    init(limit: Int) { self.limit = limit }
+    init(limit: Int, blockedMax: Duration = WorkerLimits.windowBlockedMax) {
+        self.limit = limit
+        self.blockedMax = blockedMax
+    }
 
     var hasWaiters: Bool { !waiters.isEmpty }
     var waiterCount: Int { waiters.count }
@@ -64,7 +68,7 @@ struct TenantWindows<Waiter> {
     mutating func wait(_ waiter: Waiter, of tenant: TenantSlot, now: Instant) {
         let index = account(of: tenant)
         if !waiters.contains(tenant) {
-            accounts[index].opensAt = now + WorkerLimits.windowBlockedMax
+            accounts[index].opensAt = now + blockedMax
         }
         waiters.append(waiter, for: tenant)
     }
@@ -82,7 +86,7 @@ struct TenantWindows<Waiter> {
             accounts[index].used = 0
             accounts[index].period &+= 1
         }
-        accounts[index].opensAt = now + WorkerLimits.windowBlockedMax
+        accounts[index].opensAt = now + blockedMax
         return next.element
     }
 

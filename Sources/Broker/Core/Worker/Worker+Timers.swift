@@ -40,6 +40,7 @@ extension Worker {
                 } else {
                     checkKeepAlive(session)
                 }
+                if session.pointee.phase == .closing { left -= WorkerLimits.timersPerClose }
             }
         }
     }

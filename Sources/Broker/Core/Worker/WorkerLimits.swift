@@ -13,6 +13,9 @@ package enum WorkerLimits {
     package static let timersPerTurn = 1_024
     package static let delayedPerTurn = 1_024
     package static let announcedPerTurn = 2_048
+    /// A timeout that closes its connection counts as this many further timers. It causes socket
+    /// events, which must not arise faster than the loop handles them.
+    package static let timersPerClose = 15
     /// The cells of the session table that a scan may pass over in one turn.
     package static let skippedPerTurn = 16_384
     /// The delay of a timer that continues long work in a later turn.
