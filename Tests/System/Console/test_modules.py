@@ -15,8 +15,9 @@ class ModuleTests(ConsoleTest):
         self.assertEqual(words, ["offline QoS 0", "disk full"])
 
     def test_indenting_json_changes_no_token(self):
-        text = self.browser.with_module("payload.js", "return module.indentedJSON(values[0]).textContent",
-                                        r'{"2":12345678901234567890,"1":[1.50,{}],"1":"a\",: {"}')
+        text = self.browser.with_module(
+            "payload.js", "return new module.PayloadView({payload: values[0]}).body.textContent",
+            r'{"2":12345678901234567890,"1":[1.50,{}],"1":"a\",: {"}')
         self.assertEqual(text.split("\n"), [
             "{", '  "2": 12345678901234567890,', '  "1": [', "    1.50,", "    {}", "  ],", r'  "1": "a\",: {"', "}"])
 
@@ -66,3 +67,22 @@ class ModuleTests(ConsoleTest):
         browser.expect("running")
         self.connect(self.node).publish("back", "again")
         browser.expect("again", ".tree")
+
+    def test_the_tree_marks_only_values_that_are_still_retained(self):
+        client = self.connect(self.node)
+        for topic in ["lamp/a", "lamp/b"]:
+            client.publish(topic, "on", retain=True)
+        browser = self.visit("topics?filter=lamp/+")
+        browser.expect("retained\nretained", ".tree .badge")
+        client.publish("lamp/a", "off")
+        self.node.api("DELETE", "/retained/lamp%2Fb")
+        wait_until(lambda: browser.text(".tree .badge") == "deleted")
+
+    def test_a_chart_draws_no_line_across_missing_values_or_samples(self):
+        segments = self.browser.with_module("time-chart.js", """
+            const view = new module.TimeChart({title: '', format: String, gapMilliseconds: 15000,
+                series: () => [['', sample => sample.y]]}, new AbortController().signal);
+            document.body.append(view.element);
+            view.draw([0, 1, 2, 3, 4, 9, 10].map(n => ({time: n * 10000, y: n === 2 ? undefined : 1})));
+            return view.chart.getDatasetMeta(0).dataset.segments.map(({start, end}) => [start, end])""")
+        self.assertEqual(segments, [[0, 1], [3, 4], [6, 7]])

@@ -296,7 +296,7 @@ class ClusterConsoleTests(ConsoleTest):
         self.assertRegex(browser.text(".card"), r"^Changed\s+MaximumQoS")
         browser.click("Reset MaximumQoS")
         browser.click("Reset")
-        browser.expect("has been changed")
+        browser.expect("MaximumQoS is now 2.")
         wait_until(lambda: not browser.count("dialog"))
         wait_until(lambda: self.node.api("GET", "/tenants/globex").json["settings"] == {})
         self.open("Tenants").expect("globex", "table")

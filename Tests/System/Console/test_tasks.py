@@ -53,7 +53,7 @@ class AdministrationTests(ConsoleTest):
         browser.click("Add tenant")
         browser.fill(name="acme" + Keys.ENTER)
         browser.expect("Tenant settings", "h1")
-        self.add_user("<b>ann")
+        self.add_user("acme/<b>ann")
         browser.expect("acme/<b>ann", "table")
 
         self.open("Access rules").click("Add rule")
@@ -87,7 +87,7 @@ class AdministrationTests(ConsoleTest):
 
         url, bodies = self.start_receiver()
         self.open("Sinks and sources").click("Add sink")
-        browser.fill(name="archive", topics="plant/#", **{"http.url": url})
+        browser.fill(name="archive", tenant="acme", topics="plant/#", **{"http.url": url})
         browser.click("Try a message")
         browser.fill(sampleTopic="plant/a", samplePayload="21.5" + Keys.ENTER)
         browser.expect('"payload":"21.5"', "dialog")
@@ -109,7 +109,7 @@ class AdministrationTests(ConsoleTest):
         browser.click("valve-1")
         browser.expect("last/words", ".facts")
 
-    def test_a_ban_names_its_tenant(self):
+    def test_a_ban_names_its_tenant_and_is_replaced_only_on_request(self):
         self.node.api("POST", "/bans", {"client": "pump-7", "tenant": "north"})
         self.node.api("POST", "/bans", {"client": "pump-8"})
         browser = self.visit("bans")
@@ -117,6 +117,13 @@ class AdministrationTests(ConsoleTest):
         browser.click("Lift pump-7")
         browser.expect("north", "dialog")
         self.visit("why?tenant=north&client=pump-7").expect("Banned", "h2")
+        self.open("Bans").click("Add ban")
+        browser.fill(value="pump-8" + Keys.ENTER)
+        browser.expect("is banned already")
+        self.assertNotIn("expiresAt", self.node.api("GET", "/bans").text)
+        browser.field("replace").click()
+        browser.click("Ban")
+        browser.expect("in force in all tenants")
 
     def test_a_draft_is_checked_outlasts_the_page_and_does_not_overwrite_unseen_rules(self):
         browser = self.visit("rules?tenant=south")

@@ -105,7 +105,7 @@ function definitionFields(role, initial) {
 /** @param {Values} values */
 function definitionOf({ tenant, definition }) {
   try {
-    return { tenant, ...JSON.parse(definition) };
+    return { tenant: tenant || "default", ...JSON.parse(definition) };
   } catch (error) {
     throw new Error(`the definition is not valid JSON. ${errorText(error)}`);
   }
@@ -145,11 +145,11 @@ function sampleFields() {
  * @param {PageContext} context
  * @param {ConnectorStatus} [old]
  */
-export function askForDefinition(role, { tenant, listedTenant }, old) {
-  const fixed = { required: true, readonly: old !== undefined };
+export function askForDefinition(role, { listedTenant }, old) {
+  const fixed = { readonly: old !== undefined };
   openDialog({ title: old ? `Edit ${old.name}` : `Add a ${role}`, action: "Save", isWide: true }, [
-    grid("halves", input("Name", "name", { value: old?.name, ...fixed }),
-      tenantInput(old?.tenant ?? tenant, fixed)),
+    grid("halves", input("Name", "name", { value: old?.name, required: true, ...fixed }),
+      tenantInput(old?.tenant ?? listedTenant, { placeholder: "default", ...fixed })),
     definitionFields(role, old?.definition ?? {}),
     role === "sink" && sampleFields(),
   ], async (values) => {

@@ -17,7 +17,7 @@ export const alertTone = ({ severity }) => (severity === "critical" ? "bad" : "w
 const columns = [
   ["Severity", (alert) => badge(alertTone(alert), alert.severity)],
   ["Name", (alert) => alert.name, "nowrap"],
-  ["What to know and do", (alert) => annotated(alert.summary, withCode(alert.action)), "long wide"],
+  ["Problem", (alert) => annotated(alert.summary, withCode(alert.action)), "long wide"],
   ["Where", (alert) => annotated(alert.node === undefined ? "cluster" : reporter(alert),
     alert.tenant && `tenant ${alert.tenant}`), "nowrap"],
   timeColumn("Since", (alert) => alert.since),

@@ -1,15 +1,15 @@
 // The stored bans of a tenant and of the whole cluster.
 
 import { splitLogin } from "./access.js";
-import { request } from "./api.js";
+import { hasStatus, ifUnchanged, request } from "./api.js";
 import { tenantColumns, textColumn, wordColumn } from "./columns.js";
 import { openDialog } from "./dialog.js";
 import { el } from "./dom.js";
 import { dateTime } from "./format.js";
-import { button, input, select, tenantInput } from "./forms.js";
+import { button, checkbox, input, select, tenantInput } from "./forms.js";
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
-import { confirmChange, toast } from "./toast.js";
+import { confirmChange } from "./toast.js";
 import { card, facts, mono } from "./widgets.js";
 
 /** @type {[BanKind, string][]} */
@@ -27,7 +27,7 @@ const durations = [
 const kindOf = (ban) => kinds.find(([kind]) => ban[kind] !== undefined) ?? kinds[0];
 
 /** @param {PageContext} context */
-export function bansPage({ tenant, listedTenant, reload }) {
+export function bansPage({ listedTenant, reload }) {
   /** @param {Ban} ban */
   function liftButton(ban) {
     const [kind, label] = kindOf(ban);
@@ -51,7 +51,8 @@ export function bansPage({ tenant, listedTenant, reload }) {
       ({ expiresAt }) => expiresAt],
     ["", liftButton, "actions"],
   ];
-  const add = button("Add ban", () => askForBan(tenant), { role: "operator", style: "primary" });
+  const add = button("Add ban", () => askForBan(listedTenant),
+    { role: "operator", style: "primary" });
   return card({ title: "Stored bans", actions: add },
     pagedTable("/bans", { tenant: listedTenant }, columns, "No ban is stored."),
     el("small", {}, `Bans ${listedTenant ? "for all tenants and those " : ""}in a ban file `,
@@ -59,10 +60,12 @@ export function bansPage({ tenant, listedTenant, reload }) {
 }
 
 /**
- * @param {string} tenant
+ * @param {string | undefined} tenant
  * @param {string} [client] the client ID to fill in
  */
 export function askForBan(tenant, client) {
+  const replace = checkbox("Replace the existing ban, with its end and its reason", "replace");
+  replace.hidden = true;
   openDialog({ title: "Add a ban", action: "Ban", isDestructive: true }, [
     select("Kind", "kind", kinds),
     input("Client ID, user, address or network", "value", { value: client, required: true },
@@ -70,16 +73,18 @@ export function askForBan(tenant, client) {
     tenantInput(tenant, { placeholder: "All tenants" }, "Leave it empty to ban in all tenants."),
     select("Duration", "seconds", durations, "3600"),
     input("Reason", "reason"),
+    replace,
   ], async (values) => {
     const { kind, value, seconds, reason } = values;
     const owner = (kind === "user" && splitLogin(value).tenant) || values.tenant;
     const response = await request("POST", "/bans", { tenant: owner }, {
       [kind]: value, durationSeconds: Number(seconds) || undefined, reason: reason || undefined,
+    }, values.replace ? {} : ifUnchanged(undefined)).catch((error) => {
+      if (!hasStatus(error, "preconditionFailed")) throw error;
+      replace.hidden = false;
+      throw new Error(`'${value}' is banned already. Nothing was changed.`);
     });
     confirmChange(`The ban is in force in ${owner ? `tenant ${owner}` : "all tenants"}.`, response);
-    if (value.includes("*") && !response.warnings) {
-      toast("warn", `Only the exact name ${value} is banned: a ban has no wildcards.`);
-    }
     go("bans");
   });
 }

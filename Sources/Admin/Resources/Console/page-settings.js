@@ -12,7 +12,7 @@ import {
   annotated, card, empty, facts, linkButton, notice, row, stack, withCode,
 } from "./widgets.js";
 
-/** @typedef {(patch: object) => Promise<void>} Change */
+/** @typedef {(setting: Setting, patch: object) => Promise<void>} Change */
 
 /** @type {Record<string, [size: number, name: string][] | undefined>} */
 const multiples = {
@@ -45,9 +45,13 @@ async function settingsView(name) {
   let [tenant, search] = [loaded, ""];
 
   /** @type {Change} */
-  async function change(patch) {
-    confirmChange("The setting has been changed.", await request("PATCH", path, {}, patch));
+  async function change(setting, patch) {
+    const before = tenant.effectiveSettings[setting.name];
+    const response = await request("PATCH", path, {}, patch);
     tenant = await get(path);
+    const after = tenant.effectiveSettings[setting.name];
+    const verb = after === before ? "is still" : "is now";
+    confirmChange(`${setting.name} ${verb} ${valueText(setting, after)}.`, response);
     // Closing returns the focus to the setting's button, from where `fill` passes it on.
     closeDialogs();
     draw();
@@ -95,13 +99,14 @@ function settingRow(setting, tenant, change) {
   const value = tenant.effectiveSettings[name];
   const isStored = name in tenant.settings;
   const inherited = valueText(setting, tenant.inheritedSettings[name]);
-  const origin = isStored ? `instead of ${inherited}`
+  const override = value === tenant.inheritedSettings[name] ? "stored" : `instead of ${inherited}`;
+  const origin = isStored ? override
     : value !== setting.default && "from the node's configuration";
   /** @type {import("./forms.js").ButtonOptions} */
   const options = { role: "admin", needsCluster: true, subject: name };
   const reset = () => openDialog({ title: `Reset ${name}?`, action: "Reset" },
-    el("p", {}, `It changes from ${valueText(setting, value)} to ${inherited}.`),
-    () => change({ reset: [name] }));
+    el("p", {}, `It returns to the configured or default value: ${inherited}.`),
+    () => change(setting, { reset: [name] }));
   return el("div", { class: "setting" },
     el("div", {}, annotated(el("strong", {}, name), withCode(setting.description))),
     el("div", {}, annotated(valueText(setting, value), origin)),
@@ -130,5 +135,5 @@ function askForValue(setting, current, change) {
       Default: valueText(setting, setting.default),
       "Takes effect": setting.applies === "live" ? "at once" : setting.applies,
     }),
-  ], ({ value }) => change({ settings: { [name]: value.trim() } }));
+  ], ({ value }) => change(setting, { settings: { [name]: value.trim() } }));
 }

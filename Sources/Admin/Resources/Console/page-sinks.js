@@ -4,7 +4,7 @@ import { get, request, segment } from "./api.js";
 import { tenantColumns } from "./columns.js";
 import { askForDefinition } from "./connector-editor.js";
 import { openDialog } from "./dialog.js";
-import { count, dateTime, duration, plural } from "./format.js";
+import { count, dateTime, duration, missing, plural } from "./format.js";
 import { button, checkbox } from "./forms.js";
 import { live } from "./live.js";
 import { payloadPreview } from "./payload.js";
@@ -15,12 +15,19 @@ import { badge, card, facts, link, mono, notice, row } from "./widgets.js";
 /** @type {Record<string, Tone>} */
 const tones = { running: "good", retrying: "warn", blocked: "bad", unknown: "bad" };
 
+/**
+ * The API reports 0 for the figures of an owner that does not respond.
+ * @param {ConnectorProgress} progress
+ * @param {number} figure
+ */
+const known = ({ state }, figure) => (state === "unknown" ? missing : count(figure));
+
 /** @type {Column<ConnectorProgress>[]} */
 const progressColumns = [
   ["State", ({ state }) => badge(tones[state] ?? "plain", state)],
-  ["Backlog", (one) => count(one.backlog), "number"],
+  ["Backlog", (one) => known(one, one.backlog), "number"],
   ["Oldest", (one) => duration(one.oldestAgeSeconds || undefined), "number"],
-  ["Delivered", (one) => count(one.delivered), "number"],
+  ["Delivered", (one) => known(one, one.delivered), "number"],
 ];
 
 /** @type {Column<DeadLetter>[]} */
@@ -61,13 +68,14 @@ function listCard(title, role, context) {
     ...tenantColumns(),
     ["System", (one) => mono(`${one.kind} ${one.summary}`), "long"],
     ...progressColumns,
-    ["Dead letters", (one) => count(one.deadLetters), "number"],
+    ["Dead letters", (one) => known(one, one.deadLetters), "number"],
     ["", (one) => actions(role, one, context), "actions"],
   ];
   /** @param {ListPage<ConnectorStatus>} list */
   const render = ({ items }) => [
     items.filter((one) => one.state in tones && one.state !== "running").map((one) =>
-      notice(tones[one.state], `${one.name} is ${one.state}: ${one.lastError}`)),
+      notice(tones[one.state], `${one.name} is ${one.state}`,
+        one.lastError && `: ${one.lastError}`)),
     table(columns, items, `There is no ${role}.`),
   ];
   const add = button(`Add ${role}`, () => askForDefinition(role, context),

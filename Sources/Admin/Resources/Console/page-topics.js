@@ -3,6 +3,7 @@
 import { el, fill } from "./dom.js";
 import { compact, plural } from "./format.js";
 import { button, form, input, submitButton } from "./forms.js";
+import { pause } from "./live.js";
 import { go } from "./location.js";
 import { askToPublish } from "./publish.js";
 import { readList } from "./table.js";
@@ -14,6 +15,8 @@ import { badge, card, empty, errorNotice, grid, muted, notice, row, stack } from
 
 /** Leaves half of the tree for topics that are not retained. */
 const retainedTopicsMax = topicsMax / 2;
+/** The retained topics are listed again after this pause for each thousand of them. */
+const relistMilliseconds = 4000;
 
 /** @param {PageContext} context */
 export function topicsPage(context) {
@@ -59,6 +62,7 @@ export function topicsPage(context) {
     fill(problems, list.cursor !== undefined && notice("info",
       `Only the first ${plural(list.items.length, "retained message")} were loaded.`));
     if (!signal.aborted) draw();
+    if (list.cursor === undefined) followDeletions(index, reader, { tenant, filter });
   }
 
   draw();
@@ -74,13 +78,34 @@ export function topicsPage(context) {
 }
 
 /**
+ * A watch does not see that a retained message expires, or is deleted through the API.
+ * @param {TopicIndex} index
+ * @param {TraceReader} reader
+ * @param {Query} query
+ */
+async function followDeletions(index, reader, query) {
+  for (let listed = 0; ;) {
+    await pause(relistMilliseconds * Math.max(listed / 1000, 1));
+    if (!reader.isRunning) return;
+    // The reader already shows it if the node fails.
+    const list = !document.hidden
+      && await readList("/retained", query, retainedTopicsMax).catch(() => undefined);
+    if (!list) continue;
+    if (list.cursor !== undefined) return;
+    index.markRetained(new Set(list.items.map(({ topic }) => topic)));
+    listed = list.items.length;
+  }
+}
+
+/**
  * @param {TopicIndex} index
  * @param {import("./topic-index.js").TopicLevel} level
  */
 function figures(index, level) {
   const rate = index.rateOf(level);
   return [
-    level.isRetained && badge("info", "retained"),
+    level.history.at(-1)?.retain
+      && (level.isRetained ? badge("info", "retained") : badge("plain", "deleted")),
     el("small", { class: "figure" }, rate > 0 && `${compact(rate)}/s`),
   ];
 }

@@ -49,10 +49,10 @@ export function usersPage(context) {
 /** @param {PageContext} context */
 function askForUser(context) {
   /** @param {Values} values */
-  const userOf = (values) => ({ tenant: values.tenant, ...splitLogin(values.name) });
+  const userOf = (values) => ({ tenant: values.tenant || "default", ...splitLogin(values.name) });
   const outcome = el("small", { role: "status" });
   const fields = stack(input("Name", "name", { required: true }), passwordField(),
-    tenantInput(context.tenant, { required: true }), outcome);
+    tenantInput(context.listedTenant, { placeholder: "default" }), outcome);
   fields.addEventListener("input", () => {
     const user = userOf(valuesIn(fields));
     fill(outcome, user.name

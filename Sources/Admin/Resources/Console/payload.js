@@ -8,7 +8,7 @@ import { copyButton, download } from "./transfer.js";
 import { codeBlock, mono, muted, row, stack } from "./widgets.js";
 
 const previewCharactersMax = 160;
-const previewBytesMax = 24;
+const previewBytesMax = 16;
 /** Of a larger payload, only the start is shown. A download has all of it. */
 const shownBytesMax = 64 << 10;
 const indentLevelsMax = 24;
@@ -66,7 +66,7 @@ export function parseJSON(text) {
  * @param {string} text
  * @returns {Content}
  */
-export function indentedJSON(text) {
+function indentedJSON(text) {
   const tokens = text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
   let depth = 0;
   /** @param {number} step */

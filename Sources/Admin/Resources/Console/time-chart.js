@@ -47,18 +47,27 @@ export class TimeChart {
     const series = this.definition.series(samples);
     fill(this.legend, series.map(([label, read], index) =>
       el("span", {}, dot(index), label, el("b", {}, this.definition.format(read(newest))))));
+    const { gapMilliseconds = Infinity } = this.definition;
+    /** @type {{x: number, sample?: Item}[]} A slot without a sample interrupts the lines. */
+    const slots = samples.flatMap((sample, at) => [
+      { x: sample.time, sample },
+      ...(samples[at + 1]?.time - sample.time > gapMilliseconds ? [{ x: sample.time + 1 }] : []),
+    ]);
     this.chart.data.datasets = series.map(([label, read], index) => {
       const colour = themeColour("--tone", seriesClass(index));
+      const values = slots.map(({ sample }) => sample && read(sample));
       return {
         label,
-        data: samples.map((sample) => ({ x: sample.time, y: read(sample) ?? null })),
+        data: slots.map(({ x }, at) => ({ x, y: values[at] ?? null })),
         borderColor: colour,
         backgroundColor: colour.replace("rgb(", "rgba(").replace(")", ", 0.07)"),
         fill: "start",
-        pointRadius: samples.length === 1 ? 3 : 0,
+        // A value without neighbours has no line.
+        pointRadius: values.map((_, at) =>
+          ((values[at - 1] ?? values[at + 1]) === undefined ? 2 : 0)),
         segment: {
           borderDash: (/** @type {{p1DataIndex: number}} */ { p1DataIndex }) =>
-            (samples[p1DataIndex]?.partial ? [4, 4] : undefined),
+            (slots[p1DataIndex]?.sample?.partial ? [4, 4] : undefined),
         },
       };
     });
@@ -86,7 +95,7 @@ function themeColour(property, className) {
  * @param {number} min
  * @param {number} max
  */
-function chartOptions({ format, leastMaximum, gapMilliseconds }, min, max) {
+function chartOptions({ format, leastMaximum }, min, max) {
   const font = { family: getComputedStyle(document.body).fontFamily, size: 11 };
   const ticks = { color: themeColour("--muted"), font, maxRotation: 0, padding: 6 };
   let step = 0;
@@ -109,7 +118,6 @@ function chartOptions({ format, leastMaximum, gapMilliseconds }, min, max) {
   return {
     animation: false,
     maintainAspectRatio: false,
-    spanGaps: gapMilliseconds ?? true,
     interaction: { mode: "index", intersect: false },
     elements: {
       point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: "monotone" },

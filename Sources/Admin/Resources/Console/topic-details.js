@@ -78,7 +78,8 @@ function valueChart(history, signal) {
     }
     chooser.hidden = chooser.length < 2;
     chart.element.hidden = chooser.length === 0 || samples.length < 2;
-    if (!chart.element.hidden) chart.draw(samples);
+    if (chart.element.hidden) return;
+    chart.draw(samples.filter((one) => one.numbers.has(chooser.value)));
   }
 
   return { element: chart.element, update };

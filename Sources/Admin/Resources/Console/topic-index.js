@@ -175,6 +175,15 @@ export class TopicIndex {
   }
 
   /**
+   * @param {Set<string>} topics all that have a retained message now
+   * @param {TopicLevel} level
+   */
+  markRetained(topics, level = this.root) {
+    level.isRetained = topics.has(level.topic);
+    for (const child of level.children) this.markRetained(topics, child);
+  }
+
+  /**
    * Counts messages along a topic's path. Returns its level, unless there is no room for it.
    * @private
    * @param {string} topic
