@@ -148,7 +148,7 @@ extension Problem {
 
     private static let lastNodeText =
         "this is the last live node that stores data, or the last that serves clients; no other "
-        + "node could take over"
+        + "node could take over. Start or undrain another node with the same cluster.role first"
     private static let clusterExistsText =
         "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes, or "
         + "is a front node, which can only join one"

@@ -81,6 +81,31 @@ struct FrontNodeTests {
         #expect(rig.run(20_000) { rig.staleMemberships.isEmpty })
     }
 
+    @Test("a front node that keeps restarting does not hold back postponed wills")
+    func postponedWill() throws {
+        let rig = Self.rig(fronts: 2)
+        let (watcher, device) = (RigClient(rig, "watcher"), RigClient(rig, "device"))
+        watcher.connect(to: 0)
+        device.connect(to: 3) {
+            $0.keepAlive = 4
+            $0.will = WillMessage(
+                topic: Array("gone".utf8), payload: [], qos: .atLeastOnce, retain: false)
+        }
+        try #require(rig.settle([watcher, device]) { watcher.isConnected && device.isConnected })
+        let asked = watcher.subscribe(["gone"])
+        try #require(rig.settle([watcher]) { watcher.responses[asked] != nil })
+        _ = RigAdminClient(rig).ask(.nodeDrain(rig.id(of: 3), isDrained: true))
+        var counts: [Int] = []
+        for _ in 0..<4 {
+            rig.kill(4, losesPower: false)
+            rig.revive(4)
+            let end = rig.now + .seconds(3)
+            _ = rig.settle([watcher, device]) { rig.now >= end }
+            counts.append(watcher.received.count)
+        }
+        #expect(counts.first == 0 && counts.last == 1)
+    }
+
     @Test("queues are limited by the disks of the nodes that store them")
     func disks() {
         let (directory, load) = (PeerDirectory(), NodeLoad())

@@ -8,6 +8,10 @@ struct InboxFence {
     var epoch: LivenessEpoch
     /// The sweep has finished all buckets below this one.
     var nextBucket: Int
+    /// Front nodes come and go all the time, so their fences do not renew postponed wills.
+    var isOfFront: Bool
+
+    fileprivate static var frontFlag: UInt32 { 1 << 31 }
 }
 
 /// Cleans up the connections and group members of a fenced node. Each affected session is treated
@@ -16,7 +20,7 @@ struct InboxFence {
 /// The sweep runs in steps of whole buckets, identically on all replicas. Its progress is stored:
 /// ```
 ///   fence:  first bucket of the range u16 | 3 | node u64
-///   value:  version u8 | epoch u64 | next bucket u32
+///   value:  version u8 | epoch u64 | next bucket u32, plus 2^31 for a front node
 /// ```
 /// The same log entry also fences the node's lanes, so no command from those epochs is applied
 /// later.
@@ -30,7 +34,8 @@ extension InboxMachine {
         advance(to: position)
         // Owners on this node belong to its current epoch and report their own release.
         if leaderTerm != nil, node != options.home.node { releaseOwners(of: node, output) }
-        let fence = InboxFence(node: node, epoch: epoch, nextBucket: 0)
+        let fence = InboxFence(
+            node: node, epoch: epoch, nextBucket: 0, isOfFront: position.fencesFront)
         if let known = fences.firstIndex(where: { $0.node == node }) {
             guard fences[known].epoch < epoch else { return }
             fences[known] = fence
@@ -99,6 +104,7 @@ extension InboxMachine {
             return !lost.isEmpty
         }
         guard session.pointee.connection >= 0 else {
+            if fence.isOfFront { return hadIntents }
             return renewPostponedWill(index, output) || hadIntents
         }
         let connection = connections[pointer: session.pointee.connection].pointee
@@ -124,15 +130,19 @@ extension InboxMachine {
         if fence.nextBucket == 65_536 { return delete(output) }
         beginValue()
         value.append(bigEndian: fence.epoch.rawValue)
-        value.append(bigEndian: UInt32(fence.nextBucket))
+        let flag = fence.isOfFront ? InboxFence.frontFlag : 0
+        value.append(bigEndian: UInt32(fence.nextBucket) | flag)
         put(output)
     }
 
     func loadFence(_ fields: inout FieldReader, _ row: inout FieldReader) {
         let node = NodeID(fields.u64())
+        let epoch = LivenessEpoch(row.u64())
+        let progress = row.u32()
         fences.append(
             InboxFence(
-                node: node, epoch: LivenessEpoch(row.u64()), nextBucket: Int(row.u32())))
+                node: node, epoch: epoch, nextBucket: Int(progress & ~InboxFence.frontFlag),
+                isOfFront: progress & InboxFence.frontFlag != 0))
     }
 
     /// Lets the right half of a split continue every unfinished sweep.

@@ -268,10 +268,12 @@ extension RangeHost {
             isClustered && replica.descriptor.id == .system && replica.isLeading
             && max(replica.version, sendBuffer.versions.active) >= .isolation
         let lastHeardAt = hasTime ? liveness.lastHeard(node, at: now, time(of: replica)) : nil
+        let isFront = replica.descriptor.id != .system && nodeRegistry.isFront(node)
         enqueue(.fence, from: address, replica) { writer in
             writer.append(bigEndian: node.rawValue)
             writer.append(bigEndian: epoch.rawValue)
             if let lastHeardAt { writer.append(bigEndian: lastHeardAt.milliseconds) }
+            if isFront { writer.append(NodeRole.front.code) }
         }
     }
 }
