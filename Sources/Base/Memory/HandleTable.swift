@@ -33,27 +33,34 @@ package struct HandleTable: ~Copyable {
     private static var slotsMovedAtOnce: Int { 8_192 }
     private static var slotsMovedPerChange: Int { 32 }
 
+    /// An unfinished resize. It is behind a pointer, because hot code copies the table's fields.
+    @usableFromInline
+    struct Resize {
+        /// The previous slots, and their mask.
+        let slots: UnsafeMutablePointer<Slot>
+        let mask: Int
+        /// The positions, before masking, that have not been moved.
+        var unmoved: Range<Int>
+    }
+
     @usableFromInline var slots: UnsafeMutablePointer<Slot>
+    @usableFromInline var resize: UnsafeMutablePointer<Resize>?
+    @usableFromInline var storedMask: UInt32 = 15
+    @usableFromInline var liveCount: UInt32 = 0
     /// The number of slots, which is a power of two, minus one.
-    @usableFromInline var mask: Int
-    @usableFromInline var liveCount = 0
-    /// The slots from before an unfinished resize. Without one, the mask is -1.
-    @usableFromInline var previous: UnsafeMutablePointer<Slot>?
-    @usableFromInline var previousMask = -1
-    /// The positions in `previous`, before masking, that have not been moved.
-    private var unmoved = 0..<0
+    @inlinable @inline(__always)
+    var mask: Int { Int(storedMask) }
     /// The number of handles in the table.
     @inlinable
-    package var count: Int { liveCount }
+    package var count: Int { Int(liveCount) }
 
-    package init() {
-        mask = 15
-        slots = Self.emptySlots(16)
-    }
+    package init() { slots = Self.emptySlots(16) }
 
     deinit {
         free(slots)
-        free(previous)
+        let unfinished = resize
+        free(unfinished?.pointee.slots)
+        unfinished?.deallocate()
     }
 
     /// `calloc` leaves the zeroing of a large block to the kernel, which does it page by page.
@@ -66,13 +73,15 @@ package struct HandleTable: ~Copyable {
 
     package var byteCount: Int { slotCount * MemoryLayout<Slot>.stride }
     /// The number of slots, including empty ones. This bounds the positions for `handle(at:)`.
-    package var slotCount: Int { mask &+ previousMask &+ 2 }
+    package var slotCount: Int {
+        guard let resize else { return mask + 1 }
+        return mask + resize.pointee.mask + 2
+    }
 
     /// The handle in a slot, 0 if empty. Positions change with every insertion and removal.
-    @inlinable
     package func handle(at position: Int) -> UInt32 {
-        guard position > mask, let previous else { return slots[position & mask].handle }
-        return previous[position & previousMask].handle
+        guard position > mask, let resize else { return slots[position & mask].handle }
+        return resize.pointee.slots[position & resize.pointee.mask].handle
     }
 
     /// Returns the next handle with a matching tag, or 0 if there is none. Initialize `position` to
@@ -80,30 +89,38 @@ package struct HandleTable: ~Copyable {
     /// copy them.
     @inlinable @inline(__always)
     package func candidate(_ tag: UInt32, _ position: inout Int) -> UInt32 {
-        if position >= 0 {
-            while true {
-                let slot = slots[position & mask]
-                position = (position & mask) &+ 1
-                if slot.handle == 0 { break }
-                if slot.tag == tag { return slot.handle }
-            }
-            // The sign bit marks a position in `previous`.
-            position = Int(tag) | Int.min
-        }
-        guard _slowPath(previous != nil) else { return 0 }
         while true {
-            let slot = previous.unsafelyUnwrapped[position & previousMask]
-            position &+= 1
-            if slot.handle == 0 || slot.tag == tag { return slot.handle }
+            let slot = slots[position & mask]
+            if slot.handle == 0 { break }
+            position = (position & mask) &+ 1
+            if slot.tag == tag { return slot.handle }
+        }
+        guard _slowPath(resize != nil) else { return 0 }
+        let found = Self.unmovedCandidate(tag, position, resize.unsafelyUnwrapped)
+        position = found.position
+        return found.handle
+    }
+
+    /// Continues a lookup in the previous slots. The lower half of `position` stays at the empty
+    /// slot that led here, and the upper half counts the previous slots that have been probed.
+    @usableFromInline @inline(never)
+    static func unmovedCandidate(
+        _ tag: UInt32, _ position: Int, _ resize: UnsafeMutablePointer<Resize>
+    ) -> (handle: UInt32, position: Int) {
+        var position = position
+        while true {
+            let slot = resize.pointee.slots[(Int(tag) + (position >> 32)) & resize.pointee.mask]
+            position += 1 << 32
+            if slot.handle == 0 || slot.tag == tag { return (slot.handle, position) }
         }
     }
 
     /// Adds a handle that is not in the table.
     package mutating func insert(_ tag: UInt32, _ handle: UInt32) {
-        if previous != nil {
+        if resize != nil {
             move(Self.slotsMovedPerChange)
-        } else if (liveCount + 1) * 8 > (mask + 1) * 7 {
-            resize(to: (mask + 1) * 2)
+        } else if (count + 1) * 8 > (mask + 1) * 7 {
+            beginResize(to: (mask + 1) * 2)
         }
         insertEntry(Slot(tag: tag, handle: handle))
         liveCount += 1
@@ -113,8 +130,10 @@ package struct HandleTable: ~Copyable {
     package mutating func replace(_ tag: UInt32, _ old: UInt32, with new: UInt32) {
         if let position = Self.position(tag, old, slots, mask) {
             slots[position].handle = new
-        } else if let previous, let position = Self.position(tag, old, previous, previousMask) {
-            previous[position].handle = new
+        } else if let previous = resize?.pointee,
+            let position = Self.position(tag, old, previous.slots, previous.mask)
+        {
+            previous.slots[position].handle = new
         }
     }
 
@@ -122,15 +141,15 @@ package struct HandleTable: ~Copyable {
     @discardableResult
     package mutating func remove(_ tag: UInt32, _ handle: UInt32) -> Bool {
         if !Self.remove(tag, handle, slots, mask) {
-            guard let previous, Self.remove(tag, handle, previous, previousMask) else {
-                return false
-            }
+            guard let previous = resize?.pointee,
+                Self.remove(tag, handle, previous.slots, previous.mask)
+            else { return false }
         }
         liveCount -= 1
-        if previous != nil {
+        if resize != nil {
             move(Self.slotsMovedPerChange)
-        } else if mask > 63, liveCount * 8 < mask + 1 {
-            resize(to: (mask + 1) / 2)
+        } else if mask > 63, count * 8 < mask + 1 {
+            beginResize(to: (mask + 1) / 2)
         }
         return true
     }
@@ -172,27 +191,30 @@ package struct HandleTable: ~Copyable {
         slots[position] = slot
     }
 
-    private mutating func resize(to size: Int) {
+    @inline(never)
+    private mutating func beginResize(to size: Int) {
         var empty = 0
         while slots[empty].handle != 0 { empty += 1 }
-        unmoved = empty..<empty + mask + 1
-        previous = slots
-        previousMask = mask
+        let state = UnsafeMutablePointer<Resize>.allocate(capacity: 1)
+        state.initialize(to: Resize(slots: slots, mask: mask, unmoved: empty..<empty + mask + 1))
+        resize = state
         slots = Self.emptySlots(size)
-        mask = size - 1
+        storedMask = UInt32(size - 1)
         move(Self.slotsMovedAtOnce)
     }
 
+    @inline(never)
     private mutating func move(_ count: Int) {
-        guard let old = previous else { return }
-        for position in unmoved.suffix(count) where old[position & previousMask].handle != 0 {
-            insertEntry(old[position & previousMask])
-            old[position & previousMask].handle = 0
+        guard let state = resize else { return }
+        let old = state.pointee
+        for position in old.unmoved.suffix(count) where old.slots[position & old.mask].handle != 0 {
+            insertEntry(old.slots[position & old.mask])
+            old.slots[position & old.mask].handle = 0
         }
-        unmoved = unmoved.dropLast(count)
-        guard unmoved.isEmpty else { return }
-        free(old)
-        previous = nil
-        previousMask = -1
+        state.pointee.unmoved = old.unmoved.dropLast(count)
+        guard state.pointee.unmoved.isEmpty else { return }
+        free(old.slots)
+        state.deallocate()
+        resize = nil
     }
 }
