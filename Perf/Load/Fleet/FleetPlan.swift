@@ -55,6 +55,11 @@ package struct FleetPlan: Codable, Sendable {
         let generatorsMin = (connections + perGenerator - 1) / perGenerator
         if frontNodes == 0 { frontNodes = nodesMin }
         if generators == 0 { generators = generatorsMin }
+        guard frontNodes >= (killsNode ? 3 : 2) else {
+            throw ScenarioError(
+                "messages flow between two front nodes, and a third is killed; "
+                    + "use --front-nodes 3, or 2 with --no-kill")
+        }
         guard frontNodes >= nodesMin, generators >= generatorsMin else {
             throw ScenarioError(
                 "with \(limit) descriptors per process, \(connections) connections need at least "
