@@ -80,7 +80,12 @@ struct BansCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.delete, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
+            do throws(CtlError) {
+                try client.send(.delete, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
+            } catch {
+                guard error.status == 404, scope.tenant == nil else { throw error }
+                throw CtlError(.refused, error.text + "; if it is a tenant's ban, add --tenant")
+            }
             return .done("deleted", "The ban of the \(kind) \(name)")
         }
     }

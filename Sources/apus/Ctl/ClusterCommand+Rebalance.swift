@@ -17,6 +17,7 @@ extension ClusterCommand {
                 """)
 
         private static let path = "cluster/rebalance"
+        private static let silenceMax = Duration.seconds(10)
         private static let standard = RebalanceOptions()
 
         @Option(help: "Clients per second in the whole cluster. (default: \(standard.rate))")
@@ -87,14 +88,28 @@ extension ClusterCommand {
         private func waitForEnd(_ client: APIClient) throws(CtlError) -> JSONValue {
             var run = JSONValue.null
             var shown = (detail: "", twentieths: 0)
+            var heardAt = Clocks.boot
             try waiting.poll { () throws(CtlError) in
-                run = try client.send(.get, Self.path)
+                do throws(CtlError) {
+                    run = try client.send(.get, Self.path)
+                } catch {
+                    guard Clocks.boot >= heardAt + Self.silenceMax else { throw error }
+                    run = .null
+                    return nil
+                }
+                heardAt = Clocks.boot
                 guard Self.isRunning(run) else { return nil }
                 let done = run["disconnected"]?.integer ?? 0
                 let step = (run.cell("detail"), done * 20 / max(run["planned"]?.integer ?? 0, 1))
                 if step != shown { Terminal.printError(Self.summary(run)) }
                 shown = step
                 return Self.summary(run) + " Follow it with --status --wait."
+            }
+            guard run != .null else {
+                throw CtlError(
+                    .outcomeUnknown,
+                    "the node has stopped responding; the others continue the rebalance, so use "
+                        + "--status --wait with the --url of another node")
             }
             guard run["startedAt"] != nil else {
                 throw CtlError(.refused, "all nodes have restarted; start the rebalance again")

@@ -122,6 +122,17 @@ struct RebalanceTests {
         #expect(RebalanceRun(RigAdminClient(stage.rig).ask(.rebalance(.show)))?.phase == .completed)
     }
 
+    @Test("one full node stays ready if the load balancer does not know the empty one")
+    func unknownNode() throws {
+        let stage = try cluster()
+        let clients = (0..<42).map { stage.client("device-\($0)", to: $0 % 2 * 2) }
+        #expect(rebalance(stage, clients)?.nodes.map(\.isShedding) == [false, true, false])
+        for client in clients where !client.isConnected { stage.connect(client, to: 0) }
+        stage.pass(clients, for: .seconds(2))
+        let run = RebalanceRun(RigAdminClient(stage.rig).ask(.rebalance(.show)))
+        #expect(run?.detail.contains("none of 7 disconnected clients arrived at node 3") == true)
+    }
+
     @Test("a rebalance is refused before the upgrade is finalized")
     func outdated() throws {
         let stage = try RigStage(workers: 1) { $0.nodes = 3 }

@@ -12,6 +12,9 @@ import KV
 /// Another one follows only if most clients have arrived. Otherwise clients that do not return
 /// would lower the mean round after round.
 ///
+/// The load balancer may not know an empty node, and would have no node left if all others were
+/// not ready. The first round is then a *trial*: one full node stays ready, and few clients move.
+///
 /// Owned by the first worker of the coordinating node. Has one entry per node.
 struct RebalanceCoordinator {
     /// How a run ends.
@@ -29,6 +32,9 @@ struct RebalanceCoordinator {
     private var credit = 0
     /// The arrivals when they last prolonged the round.
     private var knownArrivals = 0
+    private var isTrial = false
+    /// Whether a trial has succeeded with the current members.
+    private var hasPassedTrial = false
     /// The totals of the run before this round.
     private var earlier = (disconnected: 0, atRisk: 0)
 
@@ -87,7 +93,7 @@ struct RebalanceCoordinator {
         let current = registry.nodes.filter(\.value.acceptsClients).mapValues(\.epoch)
         guard current != members else { return }
         if !members.isEmpty { run.enter(.waiting) }
-        (members, since) = (current, now)
+        (members, since, hasPassedTrial) = (current, now, false)
         reports = reports.filter { current[$0.key] != nil }
         lastObstacle = "nodes keep joining, restarting or failing"
         let known = run.nodes
@@ -165,10 +171,25 @@ struct RebalanceCoordinator {
             run.nodes[index].isShedding = count > target || count == target && count > mean
             run.remaining += max(count - target, 0)
         }
+        isTrial = !hasPassedTrial && Self.beginTrial(&run)
         run.plans += 1
         knownArrivals = 0
         (run.phase, since, earlier) = (.announcing, now, (run.disconnected, run.atRisk))
         return nil
+    }
+
+    /// Keeps one full node ready if all other ready nodes are nearly empty. Returns whether it did.
+    private static func beginTrial(_ run: inout RebalanceRun) -> Bool {
+        let nodes = run.nodes
+        let surplus = nodes.map { $0.clients - $0.target }
+        let full = nodes.indices.filter { nodes[$0].isShedding }
+        guard nodes.allSatisfy({ $0.isShedding || $0.clients * 10 < $0.target }),
+            let kept = full.min(by: { surplus[$0] < surplus[$1] }),
+            run.remaining - surplus[kept] >= RebalanceLimits.trialSizes.lowerBound
+        else { return false }
+        run.nodes[kept].isShedding = false
+        run.remaining = min(run.remaining - surplus[kept], RebalanceLimits.trialSizes.upperBound)
+        return true
     }
 
     private static func describeLimit(
@@ -181,7 +202,7 @@ struct RebalanceCoordinator {
         let fixed = bounds.indices.max { bounds[$0].lowerBound < bounds[$1].lowerBound } ?? 0
         return "\(bounds[fixed].lowerBound) clients of \(run.nodes[fixed].label) cannot move "
             + "without losing messages or publishing a will; give them client IDs and persistent "
-            + "sessions"
+            + (run.options.isLossless ? "sessions, or omit --lossless" : "sessions")
     }
 
     /// The growth of the nodes that do not shed. It includes clients that are new.
@@ -195,7 +216,7 @@ struct RebalanceCoordinator {
         var left = run.nodes.map { node -> Int in
             // Clients that have left by themselves need not be replaced by others.
             let present = min(node.clientsAtPlan, node.clients + self[node].handled)
-            return max(present - node.target - node.granted, 0)
+            return node.isShedding ? max(present - node.target - node.granted, 0) : 0
         }
         let unhandled = run.nodes.reduce(0) { $0 + $1.granted - self[$1].handled }
         let absent = run.disconnected - earlier.disconnected - arrivals(in: run)
@@ -203,13 +224,17 @@ struct RebalanceCoordinator {
         var count = min(
             credit / 1_000, rate - unhandled, rate * RebalanceLimits.absentSeconds - absent)
         credit %= 1_000
+        let granted = run.nodes.reduce(0) { $0 + $1.granted }
+        let allowed = isTrial ? RebalanceLimits.trialSizes.upperBound - granted : .max
+        run.remaining = min(left.reduce(0, +), allowed)
+        count = min(count, allowed)
         while count > 0, let most = left.max(), most > 0, let index = left.firstIndex(of: most) {
             run.nodes[index].granted += 1
             left[index] -= 1
+            run.remaining -= 1
             count -= 1
             since = now
         }
-        run.remaining = left.reduce(0, +)
         run.disconnected = run.nodes.reduce(earlier.disconnected) {
             $0 + $1.granted - self[$1].skipped
         }
@@ -228,16 +253,23 @@ struct RebalanceCoordinator {
             && run.nodes.allSatisfy { self[$0].handled >= $0.granted }
         guard isDone || now - since >= RebalanceLimits.returnTime else { return nil }
         let clients = run.nodes.map(\.clients)
-        if arrived * 4 >= sent * 3
+        let emptier = run.nodes.filter { $0.clientsAtPlan < $0.target }
+        if isTrial, sent > 0, let first = emptier.first {
+            hasPassedTrial = emptier.contains { $0.clients > $0.clientsAtPlan }
+            let text = "none of \(sent) disconnected clients arrived at \(first.label)"
+            guard hasPassedTrial else { return (.incomplete, text + Self.remedy) }
+        }
+        if isTrial || arrived * 4 >= sent * 3
             || RebalancePlan.isBalanced(clients, percent: run.options.tolerancePercent)
         {
             beginRound(&run)
             return nil
         }
-        let obstacle =
-            "only \(arrived) of \(sent) disconnected clients arrived at the emptier nodes; clients "
-            + "must reconnect, through a load balancer that knows all nodes and checks /readyz "
-            + "within the delay, or to the cluster.clientAddress that they are given"
-        return (.incomplete, obstacle)
+        let text = "only \(arrived) of \(sent) disconnected clients arrived at the emptier nodes"
+        return (.incomplete, text + Self.remedy)
     }
+
+    private static let remedy =
+        "; clients must reconnect, through a load balancer that knows all nodes and checks /readyz "
+        + "within the delay, or to the cluster.clientAddress that they are given"
 }

@@ -23,6 +23,8 @@ package enum RebalanceLimits {
     static let returnTime = Duration.seconds(20)
     /// At most the disconnects of this many seconds may lack an arrival at another node.
     static let absentSeconds = 10
+    /// The disconnects of a trial round. Fewer could miss the empty nodes by chance.
+    static let trialSizes = 6...12
     static let plansMax = 8
     /// A persistent session with a shorter expiry interval may end before its client is back.
     static let safeExpirySeconds: UInt32 = 30

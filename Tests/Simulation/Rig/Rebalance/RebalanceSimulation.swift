@@ -32,7 +32,9 @@ package final class RebalanceSimulation {
         (shape.mimicsShell, shape.lateMailPercent) = (true, 10)
         rig = Rig(seed: seed, shape)
         admin = RigAdminClient(rig)
-        let homes = (0..<48).map { _ in [0, 0, 0, 1, 1, 2][random.below(6)] }
+        // Three equally full nodes begin with a trial round.
+        let isEven = seed / UInt64(Disturbance.allCases.count) % 2 == 1
+        let homes = (0..<48).map { isEven ? $0 % 3 : [0, 0, 0, 1, 1, 2][random.below(6)] }
         fleet = BalancedFleet(rig, admin, homes: homes)
         self.random = random
         (options.rate, options.delaySeconds, options.tolerancePercent) = (5, 1, 10)
