@@ -5,7 +5,7 @@ import Policy
 /// not block.
 package struct NodeEnvironment: Sendable {
     /// A change after which the node cannot continue as it is. It may be reported more than once.
-    package enum MembershipChange: Sendable {
+    package enum MembershipChange: Equatable, Sendable {
         /// The other nodes have declared this node dead. It must start again.
         case fenced
         /// A range recovery has finished. The node must start again.
