@@ -146,7 +146,7 @@ class WithNodeTests(harness.ClusterTest):
 
     def test_options_may_precede_the_command(self):
         for line in [f"--url {self.node.url} --json cluster status", "--tenant users --json clients --limit=1 list"]:
-            self.assertIsInstance(json.loads(self.ctl(line)), dict)
+            self.assertIsInstance(json.loads(self.node.ctl(*line.split()).stdout), dict)
 
     def test_every_duration_has_the_same_forms(self):
         for form in ["90", "90s", "1.5m", "1m30s", "90000ms", "2 min"]:
