@@ -33,7 +33,7 @@ package struct TableHash: Sendable {
         var high: UInt64 = 0
         if offset &+ 8 <= count {
             low = load(bytes, offset)
-            high = count > offset &+ 8 ? tail(bytes, from: offset &+ 8) : 0
+            high = count > offset &+ 8 ? overlappingTail(bytes) : 0
         } else if offset < count {
             low = tail(bytes, from: offset)
         }
@@ -49,6 +49,13 @@ package struct TableHash: Sendable {
     @inlinable @inline(__always)
     func load(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt64 {
         bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+    }
+
+    /// The same as `tail` in one load, for more than eight bytes that end in a partial word.
+    @inlinable @inline(__always)
+    func overlappingTail(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
+        let unused = UInt64(truncatingIfNeeded: 8 &- (bytes.count & 7))
+        return UInt64(littleEndian: load(bytes, bytes.count &- 8)) &>> (8 &* unused)
     }
 
     /// The last one to seven bytes.
