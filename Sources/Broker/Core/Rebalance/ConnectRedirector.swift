@@ -41,28 +41,3 @@ struct ConnectRedirector {
         return targets.reference(turn: turn)
     }
 }
-
-/// The clients that a node has recently redirected at CONNECT. Many libraries ignore a Server
-/// Reference, so their next attempt is admitted.
-///
-/// Shared by the node's workers. Has `slotCount` slots from its first use. Clients that share a
-/// slot are admitted once too often, and never refused twice.
-final class RedirectedClients: Sendable {
-    private static let slotCount = 1 << 18
-    private static let memorySeconds: UInt32 = 600
-
-    /// For each slot, the second until which it is taken.
-    private let slots = Guarded<[UInt32]>([])
-
-    /// Returns false if the client has been redirected already.
-    func add(_ client: UInt64, now: Instant) -> Bool {
-        let second = UInt32(truncatingIfNeeded: now.nanoseconds / 1_000_000_000)
-        let slot = Int(client % UInt64(Self.slotCount))
-        return slots.withLock { slots in
-            if slots.isEmpty { slots = Array(repeating: 0, count: Self.slotCount) }
-            guard slots[slot] <= second else { return false }
-            slots[slot] = second &+ Self.memorySeconds
-            return true
-        }
-    }
-}
