@@ -10,7 +10,7 @@ enum RuleCheckEndpoint {
 
     private struct Body: Decodable {
         let text, format: String?
-        let `try`: RuleQuestion.Body?
+        let `try`: RuleQuery.Body?
     }
 
     static func check(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -22,7 +22,7 @@ enum RuleCheckEndpoint {
         let stored = try request.storedConfiguration().rules(of: tenant)
         let draft = body.text.map { StoredRules(tenant: tenant, format: format, text: $0) }
         let question = try body.try.map { body throws(Problem) in
-            try RuleQuestion(body, about: tenant, request)
+            try RuleQuery(body, about: tenant, request)
         }
         let result = try await SlowWork.run(for: caller) { () throws(Problem) -> JSONValue in
             var table: AccessTable?

@@ -3,7 +3,7 @@ import MQTT
 import Policy
 
 /// A client and a topic to try against the access rules.
-struct RuleQuestion: Sendable {
+struct RuleQuery: Sendable {
     struct Body: Decodable {
         let topic: String
         let client, user, tenant, address: String?
