@@ -151,15 +151,18 @@ package struct Fairness {
         run.open(Self.visitor, perSecond: 0)
         _ = run.takeSample()
         let broker = ProcessProbe(load.brokerPIDs)
-        let (start, cpu) = (run.now, CPUSpan(of: broker))
+        let (cpu, start) = (CPUSpan(of: broker), run.now)
         run.measure(from: start, until: start + options.phase)
         wait(options.phase)
         let seconds = Double((run.now - start).nanoseconds) / 1e9
         let cores = cpu.elapsed().seconds / seconds
         // The slowest messages are still in flight, and they may be the ones that matter.
         run.wait(.milliseconds(5)) { false }
+        // A sample waits for the loops. After two, a late loop has sent what was scheduled.
+        var latency = run.takeSample().latency
+        latency.add(run.takeSample().latency)
         waitForAll(run)
-        let latency = run.takeSample().latency
+        latency.add(run.takeSample().latency)
         if isNoisy { findings.noisy.add(latency) } else { findings.quiet.add(latency) }
         wait(options.stallMax) {
             run.counters.opened > before.opened || run.counters.openFailures > before.openFailures
