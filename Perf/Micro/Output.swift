@@ -32,7 +32,7 @@ enum Output {
         let whole = Int((value.magnitude * Double(scale)).rounded())
         let sign = value < 0 && whole > 0 ? "-" : ""
         let fraction = String(whole % scale)
-        let zeros = String(repeating: "0", count: decimals - fraction.count)
+        let zeros = String(repeating: "0", count: max(0, decimals - fraction.count))
         return decimals == 0 ? "\(sign)\(whole)" : "\(sign)\(whole / scale).\(zeros)\(fraction)"
     }
 }
