@@ -13,7 +13,7 @@ import harness
 from browser import Browser
 
 # The pairs of clients in each group, their messages per second, and their further options.
-GROUPS = [(600, 600, ["--retain"]), (400, 400, ["-q", "1"]), (200, 200, ["--persistent"])]
+GROUPS = [(600, 600, ["-q", "1"]), (400, 400, []), (200, 200, ["--persistent"])]
 SECONDS_PER_GROUP = 45
 
 
@@ -21,6 +21,9 @@ def main() -> None:
     with harness.Cluster() as cluster, contextlib.ExitStack() as cleanup:
         nodes = cluster.start(3)
         browser = cleanup.enter_context(contextlib.closing(Browser()))
+        with nodes[0].connect("setup") as client:
+            for number in range(120):
+                client.publish(f"lines/{number}/status", "running", retain=True)
         hosts = ",".join(node.listeners["tcp"] for node in nodes)
         for number, (pairs, rate, options) in enumerate(GROUPS):
             load = cleanup.enter_context(subprocess.Popen([
@@ -29,7 +32,8 @@ def main() -> None:
                 "--connrate", "100", *options]))
             cleanup.callback(load.kill)
             time.sleep(SECONDS_PER_GROUP)
-        browser.resize(1440, 830)
+        browser.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
+        browser.resize(1440, 824)
         browser.driver.get(nodes[0].url)
         browser.expect("All 3 nodes are reachable")
         browser.screenshot("console")
