@@ -34,11 +34,14 @@ final class FleetCluster {
             let (isStore, address) = (stores.contains(number), FleetPlan.nodeAddress(number))
             let role: Role = isStore ? .store : .front
             let path = "\(directory.path)/\(nextName(role))"
-            let own = [
+            var own = [
                 "node.name=\(nextName(role))", "cluster.role=\(role)", "loops=1", "pinLoops=false",
                 "listeners.tcp=\(address):\(ports[0])", "listeners.links=\(address):\(ports[1])",
-                "listeners.http=127.0.0.1:0", "cluster.\(isStore ? "nodes" : "join")=\(seeds)",
+                "listeners.http=127.0.0.1:0",
             ]
+            // A single store node bootstraps without a list.
+            if isStore, stores.count > 1 { own.append("cluster.nodes=\(seeds)") }
+            if !isStore { own.append("cluster.join=\(seeds)") }
             let command = [
                 program, "serve", "--config", "\(directory.path)/configuration.json", "--data",
                 path, "--ready-file", "\(path).json",

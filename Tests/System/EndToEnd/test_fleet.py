@@ -20,7 +20,7 @@ class FleetTests(unittest.TestCase):
 
     def test_clients_of_a_killed_front_node_return_and_lose_nothing(self):
         done = self.run_program(
-            "apus-perf", "fleet", "-c", "600", "--store-nodes", "1", "--generators", "2", "--rate", "100",
+            "apus-perf", "fleet", "-c", "600", "--generators", "2", "--rate", "100",
             "--duration", "1s", "--timeout", str(harness.PATIENCE_SECONDS))
         # The other checks can fail on a machine that stalls a node for seconds.
         self.assertRegex(done.stdout, r"failover: .* 600 clients")
