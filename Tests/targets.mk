@@ -80,7 +80,7 @@ rebalance-test: ## rebalance 3,000 clients behind HAProxy, and simulate 400 dist
 .PHONY: connector-outages
 connector-outages: ## run every kind of sink and source through outages and kills [OUTAGE_SECONDS=60]
 	Packaging/install-deps.sh --connectors
-	$(MAKE) end-to-end FILTER=connector_outages.py
+	OUTAGE_SECONDS=$(or $(OUTAGE_SECONDS),60) $(MAKE) end-to-end FILTER=connector_outages.py
 
 repair-test: ## damage the files of a running node, and check that it is rebuilt
 	VERIFY_RUNNING_NODE=1 $(MAKE) end-to-end FILTER=test_verify.py
