@@ -164,7 +164,7 @@ var targets: [Target] = [
             "Run", "README.md", "record.py", "cluster.py", "anynode.py", "failover.py",
             "network.py", "wire.py", "nodes.py", "faults.py", "load.py", "relay.py", "wallclock.c",
             "badinput.py", "elections.py", "soak.py", "costs.py", "elastic.py", "upgrade.py",
-            "endurance.py",
+            "endurance.py", "partitions.py", "presence.py",
         ],
         swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),

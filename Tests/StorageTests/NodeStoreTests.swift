@@ -101,6 +101,8 @@ struct NodeStoreTests {
     func limitsLog() throws {
         let directory = try TemporaryDirectory()
         let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
+        // With the usual limit, a slow sync would look like idle time and start a checkpoint.
+        node.host.layerBytesMax = 1 << 32
         while !node.host.isReady { node.turn() }
         for number in 0..<120 {
             node.append([UInt8(number)] + Array(repeating: 7, count: 20_000))

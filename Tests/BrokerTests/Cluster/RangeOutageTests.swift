@@ -67,24 +67,29 @@ struct RangeOutageTests {
     func formerLeader() throws {
         let stage = try RigStage(workers: 2) {
             ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [.supported])
+            // The push must stay in transit for a step, so that the test can copy it.
+            $0.lateMailPercent = 90
         }
-        let worker = stage.rig.rigWorkers[0].worker
-        let range = try #require(worker.host.ranges.first { $0.id.store == .inbox })
-        let (member, publisher) = (stage.client("member", expiry: 60), stage.client("publisher"))
+        let workers = stage.rig.rigWorkers.map(\.worker)
+        let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
+        let (former, worker) = (workers[home], workers[1 - home])
+        let range = try #require(former.host.ranges.first { $0.id.store == .inbox })
+        let member = stage.client("member", to: 1 - home, expiry: 60)
+        let publisher = stage.client("publisher")
         _ = stage.subscribe(member, "$share/g/a")
         publisher.publish("a", "1", qos: .atLeastOnce)
-        stage.settle([]) { !stage.frames(.groupPush, to: 0).isEmpty }
+        stage.settle([]) { !stage.frames(.groupPush, to: 1 - home).isEmpty }
         let late = SendBuffer()
-        for body in stage.frames(.groupPush, to: 0) {
+        for body in stage.frames(.groupPush, to: 1 - home) {
             late.send(.groupPush, to: worker.address) { $0.append(body) }
         }
         stage.pass([member], for: .milliseconds(500))
-        _ = worker.host.moveHome(range.id, to: WorkerIndex(1))
-        stage.settle([]) { stage.rig.rigWorkers[1].worker.host.isLeading(.inbox, at: [0, 0]) }
+        _ = former.host.moveHome(range.id, to: worker.address.worker)
+        stage.settle([]) { worker.host.isLeading(.inbox, at: [0, 0]) }
         publisher.publish("a", "2", qos: .atLeastOnce)
         stage.settle([member]) { member.received.count == 2 }
         withExtendedLifetime(late) {
-            worker.mail(late.block(to: worker.address).bytes.bytes, from: worker.address)
+            worker.mail(late.block(to: worker.address).bytes.bytes, from: former.address)
         }
         stage.pass([member])
         #expect(member.received.map(\.payload) == ["1", "2"])

@@ -132,7 +132,8 @@ struct HistoryTests {
         let stage = try stage(nodes: 3)
         let leader = try #require(
             stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: [0, 0]) })
-        _ = stage.client("first", to: leader)
+        // Every node has learned the cluster version by then.
+        stage.pass([], for: .seconds(1))
         let (old, stalled) = (RigClient(stage.rig, "device"), (leader + 1) % 3)
         stage.rig.severed = [Rig.Direction(from: stalled, to: leader)]
         stage.connect(old, to: stalled)

@@ -28,8 +28,8 @@ package enum ConnectivityLimits {
     /// The longer time applies while the previous node is not back.
     package static let readmitInterval = Duration.seconds(2)
     package static let readmitIntervalMax = Duration.seconds(15)
-    /// After this many breaks that are shorter than `stallTimeMax`, a link counts as broken until it
-    /// has worked for `probationTime`.
+    /// After this many breaks that are shorter than `stallTimeMax`, a link counts as broken until
+    /// it has worked for `probationTime`.
     package static let stallsMax = 3
     package static let stallTimeMax = Duration.seconds(6)
     package static let probationTime = Duration.seconds(15)

@@ -6,8 +6,8 @@ import Base
 /// node, but together they stop its clients. A stall counts only if the peer was heard through a
 /// detour meanwhile, because otherwise the peer may be at fault. A long break ends the series.
 ///
-/// Owned by `Connectivity`. One entry per peer at most. Invariant: an entry is removed once its link
-/// has worked for `ConnectivityLimits.probationTime`.
+/// Owned by `Connectivity`. One entry per peer at most. Invariant: an entry is removed once its
+/// link has worked for `ConnectivityLimits.probationTime`.
 package struct LinkProbation {
     private struct Series {
         var stalls = 0

@@ -175,8 +175,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         return try withIterator(over: bounds, snapshot: snapshot) { Self.rows($0, limits) }
     }
 
-    /// Passes each row to `body`, which may return a later key at which to continue. Unlike a series
-    /// of scans, this reads no block twice and copies no row.
+    /// Passes each row to `body`, which may return a later key at which to continue. Unlike a
+    /// series of scans, this reads no block twice and copies no row.
     package func forEachRow(
         in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> [UInt8]?
     ) throws(StoreError) {
