@@ -66,25 +66,32 @@ class DiskUseTests(harness.ClusterTest):
         self.assertEqual(self.connect(self.node).publish("a/b", "after"), 0)
         self.assertEqual(self.connect(self.node, "kept", version=4, clean=False).receive().payload, b"after")
 
-    @unittest.skipUnless(os.path.exists("/proc/self/io"), "needs the kernel's I/O accounting")
-    def test_start_skips_the_middle_of_a_long_queue_and_reads_large_messages_once(self) -> None:
-        def bytes_read_by_start() -> int:
-            # The first start also reads the log that the node was writing.
-            for _ in range(2):
-                node.restart()
-            return int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
-
+    def check_start(self, count: int, size: int, reads_max: int) -> None:
+        """A node with one queue of such messages must start by reading the size of `reads_max` of them."""
+        if not os.path.exists("/proc/self/io"):
+            self.skipTest("needs the kernel's I/O accounting")
         with harness.Cluster() as cluster:
             node = cluster.start(1, {})[0]
-            for name, count, size in (("large", 12, 1 << 20), ("long", 1040, 8 << 10)):
-                with node.connect(name, version=4, clean=False) as away:
-                    away.subscribe(name)
-                with node.connect("device") as device:
-                    for _ in range(count):
-                        self.assertEqual(device.publish(name, os.urandom(size)), 0)
-            self.assertLess(bytes_read_by_start(), 20 << 20)
+            with node.connect("away", version=4, clean=False) as away:
+                away.subscribe("a")
+            with node.connect("device") as device:
+                for _ in range(count):
+                    self.assertEqual(device.publish("a", os.urandom(size)), 0)
+            # A start also reads the log, until the node has deleted the segment that it was writing.
+            node.restart()
+            harness.wait_until(lambda: len(list(node.data.glob("log/*.log"))) == 1, "the old segment is deleted")
+            node.restart()
+            bytes_read = int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
+            self.assertLess(bytes_read, reads_max * size)
             queued = [value for key, value in node.metrics().items() if key.startswith("apus_range_queued_messages")]
-            self.assertEqual(sum(queued), 1052)
+            self.assertEqual(sum(queued), count)
+
+    def test_start_skips_the_middle_of_a_long_queue(self) -> None:
+        self.check_start(1040, 8 << 10, reads_max=700)
+
+    def test_start_reads_large_messages_once(self) -> None:
+        # Opening a range reads one block, which may be a large message.
+        self.check_start(24, 1 << 20, reads_max=40)
 
     def test_space_returns_after_a_queue_is_deleted(self) -> None:
         with self.node.connect("away", version=4, clean=False) as away:
