@@ -11,7 +11,7 @@ extension ClusterCommand {
             abstract: "Move connections from fuller to emptier nodes.",
             discussion: """
                 The fuller nodes fail /readyz, and then disconnect their surplus. MQTT 5 clients \
-                are told the cluster.clientAddress of an emptier node. Persistent sessions keep \
+                receive the cluster.clientAddress of an emptier node. Persistent sessions keep \
                 their messages, and a client that reconnects in time publishes no will. Clean \
                 sessions with subscriptions move last, and miss what is published meanwhile.
                 """)

@@ -9,7 +9,7 @@ import Policy
 /// together, so invented tenant names displace nobody else. Owned by one worker. Bounded by
 /// `DiagnosticLimits.refusalEntriesMax`.
 package struct RefusalHistory {
-    /// Who has tried to connect.
+    /// The client that tried to connect.
     package struct Attempt {
         package var peer: PeerName
         package var tenant: TenantName
