@@ -46,10 +46,34 @@ struct RangeClockTests {
         #expect(clock.time(at: now, hostTime) == Self.wall(2_000))
     }
 
-    @Test("range time does not go back if a leader applies its own entry after an election")
-    func formerLeader() {
+    @Test(
+        "range time does not go back if a pause has delayed the entry that informs a follower",
+        arguments: [7_000, 3_600_000] as [UInt64])
+    func pausedFollower(pause: UInt64) {
         var clock = RangeClock()
-        let (now, hostTime) = (Self.instant(2_000), Self.wall(2_000))
+        let (now, hostTime) = (Self.instant(pause), Self.wall(pause))
+        clock.hear(Self.wall(0), at: Self.instant(0), Self.wall(0))
+        clock.observeOwnEpoch(Self.wall(10), at: now, hostTime)
+        clock.takeOver(from: Self.wall(10), ownLead: 0, at: now, hostTime)
+        #expect(clock.time(at: now, hostTime) == hostTime)
+    }
+
+    @Test("a former leader corrects a fast clock that no delay can explain")
+    func fastFormerLeader() {
+        var clock = RangeClock()
+        let ahead = 10 * Self.minute
+        let (now, hostTime) = (Self.instant(7_000), Self.wall(ahead + 7_000))
+        clock.takeOver(from: Self.wall(0), ownLead: 0, at: Self.instant(0), Self.wall(ahead))
+        clock.observeOwnEpoch(Self.wall(7_000), at: now, hostTime)
+        #expect(clock.time(at: now, hostTime) == Self.wall(7_000))
+    }
+
+    @Test(
+        "range time does not go back if a leader applies its own entry after an election",
+        arguments: [2_000, 7_000, 3_600_000] as [UInt64])
+    func formerLeader(outage: UInt64) {
+        var clock = RangeClock()
+        let (now, hostTime) = (Self.instant(outage), Self.wall(outage))
         clock.takeOver(from: Self.wall(0), ownLead: 0, at: Self.instant(0), Self.wall(0))
         clock.observeOwnEpoch(Self.wall(0), at: now, hostTime)
         clock.takeOver(from: Self.wall(0), ownLead: 0, at: now, hostTime)

@@ -20,7 +20,7 @@ package struct RangeClock {
     /// Milliseconds.
     private static var slewInterval: UInt64 { 1_000 }
     private static var slewDivisor: UInt64 { 100 }
-    /// The milliseconds by which an election or a partition delays an entry.
+    /// The milliseconds by which an election delays an entry.
     private static var entryDelays: ClosedRange<Int64> { 250...5_000 }
 
     /// The range time minus the host time, in milliseconds.
@@ -31,19 +31,29 @@ package struct RangeClock {
     /// True once this replica has been leader and set the range time. Other clocks then add no
     /// information.
     private var hasLed = false
+    /// When this replica first applied an entry or became leader.
+    private var activeSince = Instant.distantFuture
+    /// The most milliseconds by which the entry that informed this replica was delayed. A pause or
+    /// a partition can hold it for as long as the replica has waited for it.
+    private var delayMax: Int64 = 0
 
     package init() {}
 
-    /// Layout: lead i64, time of the last slew u64, flags u8. Valid only within one process.
+    /// Layout: lead i64, time of the last slew u64, active since u64, longest delay i64, flags u8.
+    /// Valid only within one process.
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: UInt64(bitPattern: lead))
         writer.append(bigEndian: slewedAt.nanoseconds)
+        writer.append(bigEndian: activeSince.nanoseconds)
+        writer.append(bigEndian: UInt64(bitPattern: delayMax))
         writer.append((isInformed ? 1 : 0) | (hasLed ? 2 : 0))
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         lead = Int64(bitPattern: try reader.readUInt64(bytes))
         slewedAt = Instant(nanoseconds: try reader.readUInt64(bytes))
+        activeSince = Instant(nanoseconds: try reader.readUInt64(bytes))
+        delayMax = Int64(bitPattern: try reader.readUInt64(bytes))
         let flags = try reader.readUInt8(bytes)
         (isInformed, hasLed) = (flags & 1 != 0, flags & 2 != 0)
     }
@@ -71,9 +81,11 @@ package struct RangeClock {
     package mutating func observeOwnEpoch(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
         if isInformed { return }
         isInformed = true
+        let waited = now.nanoseconds(since: min(activeSince, now)) / 1_000_000
+        delayMax = Self.entryDelays.upperBound + Int64(waited)
         let observed = Self.lead(of: time, hostTime)
         // A former leader applies its own last entries only after the next election.
-        if hasLed, (0...Self.entryDelays.upperBound).contains(lead &- observed) { return }
+        if hasLed, (0...delayMax).contains(lead &- observed) { return }
         (lead, slewedAt) = (observed, now)
     }
 
@@ -87,7 +99,8 @@ package struct RangeClock {
         // The only entry that has informed this replica may have been delayed. If that explains the
         // distance to the majority's clocks, follow them: the range's time would otherwise go back.
         let majority = -Int64(clamping: ownLead)
-        if isInformed, !hasLed, Self.entryDelays.contains(majority &- lead) {
+        let lag = majority &- lead
+        if isInformed, !hasLed, lag >= Self.entryDelays.lowerBound, lag <= delayMax {
             (lead, slewedAt) = (majority, now)
         }
         hasLed = true
@@ -96,6 +109,7 @@ package struct RangeClock {
 
     /// Raises the offset, if needed, so that the range time is at least `time`.
     private mutating func advance(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
+        activeSince = min(activeSince, now)
         let least = Self.lead(of: time, hostTime)
         if least > lead { (lead, slewedAt) = (least, now) }
     }
