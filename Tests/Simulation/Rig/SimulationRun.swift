@@ -398,7 +398,15 @@ package final class SimulationRun {
                 $0.worker.load.trackers == 0 && $0.worker.load.queries == 0
             }
             && fresh?.client.isConnected != false && faultInjector.isSettled && unfinished == 0
-            && rig.dead.isEmpty && rig.staleMemberships.isEmpty
+            && rig.dead.isEmpty && rig.staleMemberships.isEmpty && workersOutOfService.isEmpty
+    }
+
+    /// A link that has failed repeatedly keeps a node out for a while after it has healed (see
+    /// `LinkProbation`). The final checks ask every node, so every node must first return.
+    private var workersOutOfService: [WorkerAddress] {
+        rig.rigWorkers.map(\.worker).filter {
+            $0.host.isOver || $0.host.clusterView.outside.contains($0.address.node)
+        }.map(\.address)
     }
 
     private var pendingWork: [String] {
@@ -407,6 +415,7 @@ package final class SimulationRun {
                 + "sending \($0.client.sending.count)"
         } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) pending in ranges"]
             + faultInjector.pendingWork + rig.staleMemberships
+            + workersOutOfService.map { "\($0) is out of service" }
     }
 
     // MARK: Checks
