@@ -324,7 +324,7 @@ package final class EventLoop {
         counters.turnLongest = max(counters.turnLongest, spent)
         let eighth = spent / 8
         counters.turnAverage = counters.turnAverage - counters.turnAverage / 8 + eighth
-        counters.poolInUse = pool.bytesInUse
+        counters.poolInUse = pool.bytesInUse &- mailbox.sentBalance
         counters.poolKept = pool.bytesKept
     }
 
@@ -381,7 +381,7 @@ package final class EventLoop {
                 bytes &+= block.count
                 counters.mailBlocksIn += 1
                 handler?.mail(block.bytes, from: WorkerIndex(UInt16(sender)))
-                mailbox.recordHandled(block.count, from: sender)
+                mailbox.recordHandled(block, from: sender)
                 pool.give(block.base, capacity: block.capacity)
             }
         }

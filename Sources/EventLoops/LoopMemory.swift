@@ -21,7 +21,7 @@ extension EventLoop {
             table.byteCount + state.pointee.arrivals.byteCount
             + state.pointee.pendingTLSConnects.byteCount
         memory.timers = state.pointee.timers.byteCount
-        memory.blocksUsed = pool.bytesInUse + state.pointee.segments.byteCount
+        memory.blocksUsed = pool.bytesInUse - mailbox.sentBalance + state.pointee.segments.byteCount
         memory.blocksKept = pool.bytesKept
         switch poller {
         case .epoll: memory.receiveBuffers = options.readSize

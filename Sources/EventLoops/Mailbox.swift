@@ -119,6 +119,9 @@ struct Mailbox: ~Copyable {
     private(set) var draftCount = 0
     /// Whether a ring was full at the end of the last turn.
     private(set) var isBlocked = false
+    /// The capacity of all blocks pushed, less that of all blocks handled. A block comes from its
+    /// sender's pool and goes to its receiver's, so the count of a single pool is off by this much.
+    private(set) var sentBalance = 0
 
     init(fabric: MailFabric, worker: WorkerIndex) {
         let own = Int(worker.rawValue)
@@ -218,6 +221,7 @@ struct Mailbox: ~Copyable {
                 continue
             }
             draftCount -= draft.pointee.count
+            sentBalance &+= draft.pointee.capacity
             draft.pointee.pushed &+= UInt64(truncatingIfNeeded: draft.pointee.count)
             draft.pointee.block = nil
             draft.pointee.count = 0
@@ -234,9 +238,10 @@ struct Mailbox: ~Copyable {
         return MailBlock(address: word)
     }
 
-    /// Tells `worker` that `count` more bytes of its mail have been handled.
-    func recordHandled(_ count: Int, from worker: Int) {
-        let counter = inbound[worker].handled
+    /// Tells `worker` that a block of its mail has been handled.
+    mutating func recordHandled(_ block: MailBlock, from worker: Int) {
+        sentBalance &-= block.capacity
+        let (counter, count) = (inbound[worker].handled, block.count)
         apus_atomic_store_release_u64(counter, counter.pointee &+ UInt64(truncatingIfNeeded: count))
     }
 

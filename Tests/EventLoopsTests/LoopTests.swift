@@ -102,6 +102,7 @@ struct LoopTests {
         #expect(handlers[1].receivedMail.flatMap(\.bytes) == [UInt8](0..<10))
         #expect(loops[0].mailBacklog(to: WorkerIndex(1)) == 0)
         #expect(handlers[1].receivedMail.count == 3)
+        #expect(loops.map(\.counters.poolInUse) == [0, 0], "handled mail is in use on no loop")
         // Worker 7 does not exist.
         #expect(loops[0].mailBacklog(to: WorkerIndex(7)) == 0)
     }

@@ -186,7 +186,6 @@ extension WorkerShell {
         let memory = loop.memory
         snapshot[.memoryConnections] = UInt64(memory.connections)
         snapshot[.memoryTimers] += UInt64(memory.timers)
-        // Clamp, because mail blocks are allocated on one loop and freed on another.
         snapshot[.memoryBlocksUsed] = UInt64(clamping: memory.blocksUsed)
         snapshot[.memoryBlocksKept] = UInt64(clamping: memory.blocksKept)
         snapshot[.memoryReceiveBuffers] = UInt64(memory.receiveBuffers)
