@@ -115,12 +115,12 @@ struct QueueTests {
             host.insert("old", to: [clients[at].receiver()])
         }
         // The first session needs two pages.
-        for _ in 0..<InboxLimits.pushPageEntries {
+        for _ in 0..<InboxLimits.backlogPageEntries {
             host.insert("old", to: [clients[0].receiver()])
         }
         host.holdsReads = true
         for client in clients {
-            client.credit(host, messages: UInt64(InboxLimits.pushPageEntries) + 1)
+            client.credit(host, messages: UInt64(InboxLimits.backlogPageEntries) + 1)
         }
         #expect(host.reads.count == most)
         // One of the waiting sessions ends, and a new session reuses its record slot.
@@ -133,6 +133,22 @@ struct QueueTests {
         host.holdsReads = false
         host.settle()
         #expect(host.takePushMessages().map(\.connectionToken) == clients.map(\.token) + [1])
+    }
+
+    @Test("a backlog is read in small pages, which grow while publishers add to it")
+    func pageSizes() throws {
+        let page = InboxLimits.backlogPageEntries
+        var anna = TestClient("anna")
+        try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
+        for _ in 0..<6 * page { host.insert("old", to: [anna.receiver()]) }
+        host.holdsReads = true
+        anna.credit(host, messages: UInt64(8 * page))
+        for _ in 0..<page { host.insert("new", to: [anna.receiver()]) }
+        host.holdsReads = false
+        host.settle()
+        let pushes = host.takePushMessages()
+        #expect(pushes.map(\.entries.count) == [page, 3 * page, page, page, page])
+        #expect(pushes.flatMap(\.entries).map(\.sequence) == Array(1...UInt64(7 * page)))
     }
 
     @Test("a large message is read for only a few of its sessions at a time")

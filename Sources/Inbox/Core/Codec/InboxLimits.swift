@@ -16,6 +16,8 @@ package enum InboxLimits {
     /// that has fallen behind can catch up.
     package static let pushPageEntries = 16_384
     package static let pushPageBytes = 4 << 20
+    /// The entries in a push page of a queue that does not grow: see `PagePacer`.
+    package static let backlogPageEntries = 512
     /// The approximate number of records sampled to find a range's split point.
     package static let middleSamples = 4_096
     /// Moving this many queued entries counts as one step of a split, like moving one record.

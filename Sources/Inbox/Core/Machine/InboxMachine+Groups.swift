@@ -292,7 +292,8 @@ extension InboxMachine {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases,
             let queue = sessions[index].pointee.queue, !leases.isReading, !leases.members.isEmpty
         else { return }
-        var page = EntryPage()
+        let end = sessions[index].pointee.nextSequence
+        var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: end))
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
         scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
@@ -319,6 +320,7 @@ extension InboxMachine {
         }
         guard !page.entries.isEmpty else { return }
         leases.isReading = true
+        queue.pacer.recordPage(end: end)
         _ = read(index, page.keys, .group(page.entries), output)
     }
 

@@ -182,7 +182,7 @@ extension InboxMachine {
                 pusher.pointee.nextSequence, session.pointee.nextSequence)
             return
         }
-        var page = EntryPage()
+        var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: session.pointee.nextSequence))
         var at = queue.firstIndex(atOrAfter: pusher.pointee.nextSequence)
         var isCaughtUp = true
         while at < queue.entries.count {
@@ -208,6 +208,7 @@ extension InboxMachine {
         } else {
             let token = read(index, page.keys, byteCount: page.bytes, .push(page.entries), output)
             pusher.pointee.beginRead(token)
+            queue.pacer.recordPage(end: session.pointee.nextSequence)
         }
     }
 
@@ -321,12 +322,13 @@ extension InboxMachine {
 
 /// Entries that are read together; bounded by `InboxLimits.pushPageEntries` and `pushPageBytes`.
 struct EntryPage {
+    var entriesMax = InboxLimits.pushPageEntries
     var entries: [EntryRead] = []
     var keys: [[UInt8]] = []
     var bytes = 0
 
     var hasRoom: Bool {
-        entries.count < InboxLimits.pushPageEntries && bytes < InboxLimits.pushPageBytes
+        entries.count < entriesMax && bytes < InboxLimits.pushPageBytes
     }
 }
 

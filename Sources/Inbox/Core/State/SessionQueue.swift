@@ -61,6 +61,8 @@ final class SessionQueue {
     var congestionLevel: UInt32 = 0
     /// Whether the leader has reported the queue as nearly full. It is not part of the state.
     var wasNearlyFull = false
+    /// Only the leader uses it, and it is not stored.
+    var pacer = PagePacer()
     /// The ledger line that charges the queue's bytes to the tenant's storage.
     private var line: UsageLedger.Line
     /// The state machine's totals, which include this queue.
@@ -346,4 +348,20 @@ final class SessionQueue {
             nextExpiry = min(nextExpiry, entry.expiresAt)
         }
     }
+}
+
+/// Sizes the pages in which a queue's backlog is pushed.
+///
+/// A page is pushed, and later removed, within one turn, while the loop's other clients wait. It is
+/// therefore small, plus twice what the queue has gained since the previous page, so that the
+/// subscriber still catches up with any publisher. `end` is the queue's next sequence number.
+struct PagePacer {
+    private var previousEnd = UInt64.max
+
+    func entriesMax(end: UInt64) -> Int {
+        let gained = min(Int(clamping: end - min(previousEnd, end)), InboxLimits.pushPageEntries)
+        return min(InboxLimits.backlogPageEntries + 2 * gained, InboxLimits.pushPageEntries)
+    }
+
+    mutating func recordPage(end: UInt64) { previousEnd = end }
 }
