@@ -10,6 +10,8 @@
 // Available since Linux 6.15, but missing from the liburing 2.3 headers.
 #define APUS_FEAT_NO_IOWAIT (1U << 17)
 #define APUS_ENTER_NO_IOWAIT (1U << 7)
+// A call that yields fewer completions has run all deferred work.
+#define APUS_DEFERRED_BATCH_MIN 16
 
 static int give_buffers(struct apus_uring *uring) {
     size_t size = uring->buffer_count * sizeof(struct io_uring_buf);
@@ -87,11 +89,35 @@ static int wait_as_idle(struct io_uring *ring, uint32_t count, int64_t nanosecon
     return result < 0 ? -errno : 0;
 }
 
+// Whether another batch of completions fits: a quarter of the buffers is free, and the completions
+// that wait are no more than one turn handles.
+static bool has_room_for_batch(struct apus_uring *uring) {
+    if (io_uring_cq_ready(&uring->ring) >= 2 * uring->buffer_count) return false;
+    uint32_t head, held = 0;
+    struct io_uring_cqe *entry;
+    io_uring_for_each_cqe(&uring->ring, head, entry) {
+        if (entry->flags & IORING_CQE_F_BUFFER) held++;
+    }
+    return held < uring->buffer_count / 4 * 3;
+}
+
+// Recent kernels run only some 20 deferred receives per call. A loop with long turns would read
+// that many sockets a turn, however many are ready. This collects further batches.
+static void collect_deferred(struct apus_uring *uring, uint32_t ready_before) {
+    uint32_t ready = io_uring_cq_ready(&uring->ring);
+    while (ready - ready_before >= APUS_DEFERRED_BATCH_MIN && has_room_for_batch(uring)) {
+        if (io_uring_get_events(&uring->ring) < 0) return;
+        ready_before = ready;
+        ready = io_uring_cq_ready(&uring->ring);
+    }
+}
+
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds) {
     return apus_uring_wait_for(uring, 1, nanoseconds);
 }
 
 int apus_uring_wait_for(struct apus_uring *uring, uint32_t count, int64_t nanoseconds) {
+    uint32_t ready_before = io_uring_cq_ready(&uring->ring);
     int result;
     if (nanoseconds == 0) {
         result = io_uring_submit_and_get_events(&uring->ring);
@@ -105,6 +131,7 @@ int apus_uring_wait_for(struct apus_uring *uring, uint32_t count, int64_t nanose
         struct io_uring_cqe *entry;
         result = io_uring_submit_and_wait_timeout(&uring->ring, &entry, count, &time, NULL);
     }
+    collect_deferred(uring, ready_before);
     return result < 0 ? result : 0;
 }
 

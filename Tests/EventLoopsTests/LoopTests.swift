@@ -59,6 +59,17 @@ struct LoopTests {
         #expect(before == clients.count)
     }
 
+    @Test("one turn reads far more than 20 ready connections", arguments: PollerKind.backends)
+    func manyReady(poller: PollerKind) throws {
+        let rig = try LoopRig(poller) { $0.uringBufferCount = 256 }
+        let clients = (0..<150).map { _ in rig.connect().client }
+        rig.turn(3)
+        for client in clients { #expect(client.send([1]) == 1) }
+        rig.turn()
+        #expect(rig.loop.counters.bytesIn > 100)
+        withExtendedLifetime(clients) {}
+    }
+
     @Test("mail from a loop to itself arrives in the next turn", arguments: PollerKind.backends)
     func ownMail(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
