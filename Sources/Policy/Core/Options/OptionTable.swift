@@ -170,7 +170,7 @@ package enum OptionTable {
     private static let authorisationRows: [OptionRow<Configuration>] = [
         .text(
             "authorisation.file", \.authorisation.file, "a path", .reload,
-            "File of access rules (ACL). Without it, everything is allowed."),
+            "File of access rules (ACL). Without it and without stored rules, all is allowed."),
         .choice(
             "authorisation.format", \.authorisation.format, .reload,
             "Format of `authorisation.file`. `mosquitto` reads an `acl_file` with mosquitto's "

@@ -156,6 +156,7 @@ package struct SettingRow: Sendable {
             let upper = range.upperBound == .max ? "" : String(range.upperBound)
             let span =
                 upper.isEmpty ? "at least \(range.lowerBound)" : "\(range.lowerBound) to \(upper)"
+            if unlimited == 0, range.contains(0) { return span + "; 0 is unlimited" }
             return unlimited == nil ? span : span + ", or unlimited"
         case .policy:
             return SlowConsumerPolicy.allCases.map(\.name).joined(separator: ", ")
