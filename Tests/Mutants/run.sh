@@ -6,8 +6,8 @@
 #
 # Works on a copy of the tracked files. All mutations are compiled into it at once, each behind a
 # test for its number, so that one build serves many; a run wakes one of them (instrument.pl).
-# First come those that tests of lower modules notice, which build without Broker; last those that
-# simulations notice, which are optimised: they run through hundreds of seeds.
+# The build is a release build of the modules up to Broker, so the tests run as in `make test`.
+# Each processor runs one mutant at a time. Those that simulations notice come last.
 # Ends with status 1 if a mutant survives, no longer applies or does not build.
 # APUS_MUTANTS_DIR keeps the copy (and its build) for the next run.
 set -uo pipefail
@@ -42,9 +42,9 @@ perl -MFile::Find -MFile::Compare -MFile::Copy -MFile::Path -e '
 rm -rf "$copy/fresh"
 
 export APUS_CORE=1
+export SWIFT_BACKTRACE=enable=no # many mutants break an invariant, and a backtrace takes seconds
 unset APUS_STRICT APUS_MUTANT # a mutant may leave code without use
 words=("$@")
-caught=0 total=0
 
 is_wanted() { # title
     [ ${#words[@]} = 0 ] && return 0
@@ -56,64 +56,86 @@ is_wanted() { # title
 # Runs what one line of "by" names: filters of test suites, or "simulate SEED COUNT", or
 # "simulate-ranges SEED COUNT [NODES]".
 try() { # log by
-    local log=$1 arguments=() word
+    local log=$1 arguments=() word tests
     shift
     if [[ $1 = simulate* ]]; then
         (cd "$copy/tree" && exec timeout "$simulation_limit" .build/release/"$@") >"$log" 2>&1
         return
     fi
     for word in "$@"; do arguments+=(--filter "$word"); done
-    (cd "$copy/tree" && exec timeout "$limit" .build/debug/apusPackageTests.xctest \
-        --testing-library swift-testing "${arguments[@]}") >"$log" 2>&1 || return 1
+    : >"$log"
+    (cd "$copy/tree" && exec timeout --kill-after 1 "$limit" .build/release/apusPackageTests.xctest \
+        --testing-library swift-testing "${arguments[@]}") >>"$log" 2>&1 &
+    tests=$!
+    # The first failure decides. The remaining tests might each wait for a timeout.
+    while kill -0 "$tests" 2>/dev/null; do
+        if grep -q 'recorded an issue' "$log"; then kill "$tests" 2>/dev/null; fi
+        sleep 0.2
+    done
+    wait "$tests" 2>/dev/null || return
     # A filter that finds nothing proves nothing.
     ! grep -qE 'with 0 tests|No matching test cases' "$log"
 }
 
-# Builds the tests that a list of mutants needs, sees them pass, then wakes one mutant at a time.
-stage() { # list, options of the build
-    local modules number by title broken=$'\n' start verdict
-    [ -s "$1" ] || return 0
-    modules="$(cut -f 2 "$1" | tr ' ' '\n' | grep -o '^[A-Za-z-]*' | sort -u | tr '\n' ' ')"
-    echo "building $modules"
+# Tests that fail without a mutation prove nothing: what they were to notice stays untried.
+try_unmutated() { # by
+    local log="$copy/logs/${1//[^A-Za-z0-9]/-}"
     # shellcheck disable=SC2086
-    (cd "$copy/tree" && APUS_TESTS="$modules" swift build -debug-info-format none $2 >"$copy/build.log" 2>&1) || {
-        grep -m 5 -A 3 'error:' "$copy/build.log"
-        exit 1
-    }
-    # Tests that fail without a mutation prove nothing: what they were to notice stays untried.
-    while read -r by; do
+    try "$log" $1 && return
+    echo "FAILS WITHOUT ANY MUTATION: $1"
+    grep -E '✘|timed out' "$log" | head -5
+    echo "$1" >>"$copy/broken"
+}
+
+try_mutant() { # a line of the list
+    local number by title verdict=untried start=$SECONDS
+    IFS=$'\t' read -r number by title <<<"$1"
+    if ! grep -qFx "$by" "$copy/broken"; then
         # shellcheck disable=SC2086
-        try "$copy/test.log" $by </dev/null && continue
-        echo "FAILS WITHOUT ANY MUTATION: $by"
-        grep -E '✘|timed out' "$copy/test.log" | head -5
-        broken="$broken$by"$'\n'
-    done < <(cut -f 2 "$1" | sort -u)
+        APUS_MUTANT=$number try "$copy/logs/$number" $by 2>/dev/null
+        case $? in
+        0) verdict=SURVIVED ;;
+        124) verdict=hangs ;;
+        *) verdict=caught ;;
+        esac
+    fi
+    printf '%-9s %4d s  %s\n' "$verdict" $((SECONDS - start)) "$title" | tee -a "$copy/verdicts"
+}
+
+for_each_line() { # function
+    xargs -r -d '\n' -n 1 -P "$(nproc)" bash -c "$1 \"\$0\""
+}
+
+stage() { # list
+    cut -f 2 "$1" | sort -u | for_each_line try_unmutated
     echo "tried without mutations; $((SECONDS - begin)) s"
-    while IFS=$'\t' read -r number by title; do
-        total=$((total + 1))
-        start=$SECONDS
-        verdict=SURVIVED
-        # shellcheck disable=SC2086
-        if [[ $broken == *$'\n'"$by"$'\n'* ]]; then
-            verdict=untried
-        elif ! APUS_MUTANT=$number try "$copy/test.log" $by </dev/null; then
-            verdict=caught
-            caught=$((caught + 1))
-        fi
-        printf '%-9s %4d s  %s\n' "$verdict" $((SECONDS - start)) "$title"
-    done <"$1"
+    for_each_line try_mutant <"$1"
 }
 
 while IFS=$'\t' read -r number by title; do
     is_wanted "$title" && printf '%s\t%s\t%s\n' "$number" "$by" "$title"
 done <"$copy/mutants" >"$copy/wanted"
-simulated='^\d+\tsimulate'
-upper='^\d+\t(.* )?(BrokerTests|Conformance)'
-grep -vP "$upper|$simulated" "$copy/wanted" >"$copy/lower"
-grep -P "$upper" "$copy/wanted" >"$copy/upper"
-grep -P "$simulated" "$copy/wanted" >"$copy/simulated"
-stage "$copy/lower" --build-tests
-stage "$copy/upper" --build-tests
-stage "$copy/simulated" "-c release"
+grep -vP '^\d+\tsimulate' "$copy/wanted" >"$copy/tested"
+grep -P '^\d+\tsimulate' "$copy/wanted" >"$copy/simulated"
+
+# The modules of all mutants, so that a kept build serves any choice of them.
+modules="$(cut -f 2 "$copy/mutants" | tr ' ' '\n' | grep -o '^[A-Za-z-]*' | sort -u | xargs)"
+echo "building $modules"
+(cd "$copy/tree" && APUS_TESTS="$modules" make -o deps build-tests >"$copy/build.log" 2>&1) || {
+    grep -m 5 -A 3 'error:' "$copy/build.log"
+    exit 1
+}
+
+# A test that is ended early leaves its files behind.
+export TMPDIR=$copy/tmp
+rm -rf "$TMPDIR" "$copy/logs"
+mkdir "$TMPDIR" "$copy/logs"
+: >"$copy/broken"
+: >"$copy/verdicts"
+export copy limit simulation_limit
+export -f try try_unmutated try_mutant
+stage "$copy/tested"
+stage "$copy/simulated"
+caught=$(grep -cE '^(caught|hangs)' "$copy/verdicts") total=$(wc -l <"$copy/wanted")
 echo "mutants: $caught of $total caught, in $((SECONDS - begin)) s"
 [ "$caught" = "$total" ] && [ "$total" -gt 0 ]
