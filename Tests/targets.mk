@@ -201,6 +201,8 @@ turns: ## fail if a million connections make the turns of a worker longer [ARGS=
 fleet: deps ## connect 200,000 clients to 15 nodes at once, and kill a node [ARGS="--rate 500"]
 	$(call build,apus)
 	$(call build,apus-perf)
+	$(call build,apus-bench)
+	$(MAKE) end-to-end FILTER=test_fleet.py
 	$(PROGRAMS)/apus-perf fleet --connections 200000 --front-nodes 12 $(ARGS)
 
 cluster-costs: deps ## measure CPU and latency per message on three nodes [ARGS="--rounds 5"]
