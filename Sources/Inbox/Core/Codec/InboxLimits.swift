@@ -12,7 +12,7 @@ package enum InboxLimits {
     /// unique within this window.
     package static let packetIDWindow: UInt64 = 64_510
     /// The maximum number of entries in one push page. Together with `pushPageBytes`, this bounds
-    /// one read from storage. A page holds more entries than one turn can insert, so a subscriber
+    /// one read from storage. A page may hold more entries than a turn inserts, so a subscriber
     /// that has fallen behind can catch up.
     package static let pushPageEntries = 16_384
     package static let pushPageBytes = 4 << 20

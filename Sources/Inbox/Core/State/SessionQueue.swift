@@ -61,7 +61,7 @@ final class SessionQueue {
     var congestionLevel: UInt32 = 0
     /// Whether the leader has reported the queue as nearly full. It is not part of the state.
     var wasNearlyFull = false
-    /// Only the leader uses it, and it is not stored.
+    /// Sizes the pages of the backlog. Only the leader uses it, and it is not stored.
     var pacer = PagePacer()
     /// The ledger line that charges the queue's bytes to the tenant's storage.
     private var line: UsageLedger.Line
