@@ -25,6 +25,8 @@ final class CacheBench {
     var mail: [[Message]] = [[], []]
     /// The routes according to the patches delivered to the worker so far.
     var told = NaiveRoutes()
+    /// Raises the boundary version of responses, like splits whose patches have not arrived.
+    var unannouncedSplits: UInt64 = 0
     let own = MachineBench.workers[0]
 
     init(seed: UInt64, limits: RouteCacheLimits = RouteCacheLimits(), pageBytes: Int = 64) {
@@ -113,8 +115,10 @@ final class CacheBench {
                 else {
                     return .failed
                 }
+                var stamp = response.stamp
+                stamp.boundaryVersion += unannouncedSplits
                 return cache.receiveResponse(
-                    id, part: part, stamp: response.stamp, patchNumber: response.patchNumber,
+                    id, part: part, stamp: stamp, patchNumber: response.patchNumber,
                     topic: topic, bytes: span)
             }
             switch progress {
@@ -369,6 +373,26 @@ struct RouteCacheTests {
         }
         #expect(bench.cache.metrics.queryRestarts == 8)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
+    }
+
+    @Test("a query restarts when its second page comes from a range that has been split")
+    func splitBetweenPages() {
+        let bench = CacheBench(seed: 1)
+        let (tenant, topic) = (Array("t1".utf8), Array("a/b".utf8))
+        for client in 0..<200 {
+            let receiver = RouteReceiver.stored(
+                clientID: Array("client-\(client)".utf8), incarnation: 1, options: 1,
+                subscriptionID: 0)
+            bench.change(Route(tenant: tenant, filter: topic, receiver: receiver), isAddition: true)
+        }
+        settle(bench)
+        #expect(bench.lookup(tenant, topic) == nil)
+        for splits in UInt64(0)...1 {
+            bench.unannouncedSplits = splits
+            bench.respond(0)
+            bench.deliver(0)
+            #expect(bench.cache.metrics.queryRestarts == splits)
+        }
     }
 
     /// Responses from the new half reflect patches that were sent under the ID of the range before

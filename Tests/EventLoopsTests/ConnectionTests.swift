@@ -230,8 +230,10 @@ struct ConnectionTests {
         }
     }
 
-    @Test("buffered input stays bounded when bytes arrive faster than the handler consumes them")
-    func boundedKeeping() throws {
+    @Test(
+        "buffered input stays bounded when bytes arrive faster than the handler consumes them",
+        arguments: [1_000, 128 << 10])
+    func boundedKeeping(blockSize: Int) throws {
         let readSize = 64 << 10
         let rig = try LoopRig(.epoll) { $0.readSize = readSize }
         let (client, id) = rig.connect()
@@ -244,7 +246,7 @@ struct ConnectionTests {
             rig.loop.pauseReading(id)
             return count
         }
-        let block = [UInt8](repeating: 7, count: 2 * readSize)
+        let block = [UInt8](repeating: 7, count: blockSize)
         rig.run(turns: 400) {
             rig.loop.resumeReading(id)
             sent += client.send(block[...])

@@ -250,6 +250,8 @@ struct LeaseTests {
     func ownPause() {
         let stage = LeaderFixture(
             .system, machine: NodeRegistryMachine(loops: [LeaderFixture.address(1)]))
+        // Before this time, the leader does not propose the node's epoch.
+        stage.pass(RangeLimits.silenceMax)
         requestLease(1, from: stage)
         stage.pass(RangeLimits.workerStallMax * 2)
         requestLease(2, from: stage)

@@ -564,6 +564,26 @@ struct QuiescentTickTests {
         #expect(follower.mail(to: Self.leader).contains(.raft))
     }
 
+    /// In a node's heartbeat, byte 7 ends its epoch, and byte 15 its number of removed replicas.
+    @Test(
+        "a quiescent follower campaigns if its leader's node has restarted or removed a replica",
+        arguments: [7, 15])
+    func vanishedLeader(changedByte: Int) throws {
+        let follower = try quiescentFollower()
+        var heartbeat = [UInt8](repeating: 0, count: 25)
+        for hasChanged in [false, true] {
+            heartbeat[changedByte] = hasChanged ? 1 : 0
+            for _ in 0..<3 * ConsensusOptions().electionTicks {
+                for node in [NodeID(1), NodeID(3)] {
+                    follower.receive(
+                        .nodeAlive, heartbeat, from: WorkerAddress(node: node, worker: .consensus))
+                }
+                follower.wait(ticks: 1)
+            }
+            #expect(follower.mail(to: Self.leader).contains(.raft) == hasChanged)
+        }
+    }
+
     @Test("a quiescent follower still checks its membership while all nodes are alive")
     func membership() throws {
         let follower = try quiescentFollower()

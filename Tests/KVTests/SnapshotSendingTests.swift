@@ -167,6 +167,35 @@ struct SnapshotSendingTests {
         #expect(leader.machine.metrics.snapshotsBegun == 1)
     }
 
+    @Test("a snapshot waits for a checkpoint that contains all applied entries")
+    func waitsForCheckpoint() throws {
+        let leader = try IsolatedLeader()
+        let last = try leader.beginSnapshot()
+        leader.cover(LogPosition(index: last.index - 1, term: 1))
+        #expect(leader.machine.snapshotMoments == [.waitingForCheckpoint])
+        leader.cover(last)
+        #expect(leader.machine.snapshotMoments == [.reading])
+    }
+
+    @Test("a replica skips a late entry that its snapshot contains")
+    func lateEntry() throws {
+        let net = try HomeNet(nodes: 2, voters: 1)
+        net.append()
+        #expect(net.run { net.done == net.appended })
+        #expect(net[0].host.replicate(net.range, on: [NodeID(1)], learners: [NodeID(2)]))
+        let hosts = net.nodes[1].workers.map(\.host)
+        #expect(net.run { hosts.contains { $0.metrics.installs == 1 } })
+        let learner = try #require(hosts.first { $0.metrics.installs == 1 })
+        let installed = learner.states[0].logIndex
+        net.send(.entryCommitted, to: learner.address) {
+            CommittedEntry(range: net.range, index: installed, term: 2).encode([], into: &$0)
+        }
+        net.pass(3)
+        #expect(learner.states[0].logIndex == installed)
+        net.append()
+        #expect(net.run { learner.states[0].logIndex > installed })
+    }
+
     /// If the sender were notified, it would restart the transfer immediately.
     @Test("a snapshot that does not fit on disk is dropped without notifying the sender")
     func noRoom() throws {

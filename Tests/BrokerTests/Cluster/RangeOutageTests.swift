@@ -79,18 +79,13 @@ struct RangeOutageTests {
         _ = stage.subscribe(member, "$share/g/a")
         publisher.publish("a", "1", qos: .atLeastOnce)
         stage.settle([]) { !stage.frames(.groupPush, to: 1 - home).isEmpty }
-        let late = SendBuffer()
-        for body in stage.frames(.groupPush, to: 1 - home) {
-            late.send(.groupPush, to: worker.address) { $0.append(body) }
-        }
+        let late = stage.frames(.groupPush, to: 1 - home)
         stage.pass([member], for: .milliseconds(500))
         _ = former.host.moveHome(range.id, to: worker.address.worker)
         stage.settle([]) { worker.host.isLeading(.inbox, at: [0, 0]) }
         publisher.publish("a", "2", qos: .atLeastOnce)
         stage.settle([member]) { member.received.count == 2 }
-        withExtendedLifetime(late) {
-            worker.mail(late.block(to: worker.address).bytes.bytes, from: former.address)
-        }
+        stage.deliver(.groupPush, late, from: home, to: 1 - home)
         stage.pass([member])
         #expect(member.received.map(\.payload) == ["1", "2"])
     }
@@ -98,15 +93,19 @@ struct RangeOutageTests {
     @Test("a QoS 2 message that returns to its group during a long outage is stored once")
     func returnedOnce() throws {
         let stage = try RigStage(workers: 2) { $0.rangesPerStore = 1 }
-        let first = stage.client("first", to: 1) { $0.properties.receiveMaximum = 1 }
-        let (second, publisher) = (stage.client("second", to: 1), stage.client("publisher", to: 1))
+        let workers = stage.rig.rigWorkers.map(\.worker)
+        let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
+        let first = stage.client("first", to: 1 - home) { $0.properties.receiveMaximum = 1 }
+        let second = stage.client("second", to: 1 - home)
+        let publisher = stage.client("publisher", to: 1 - home)
         _ = stage.subscribe(first, "$oshare/g/a")
         for payload in ["sent", "queued"] { publisher.publish("a", payload, qos: .exactlyOnce) }
         stage.settle([publisher]) { publisher.sending.isEmpty }
         _ = stage.subscribe(second, "$oshare/g/a")
-        stage.rig.isolated = [0]
+        stage.rig.isolated = [home]
         first.cut()
         stage.pass([second], for: RangeLimits.outcomeTimeMax + .seconds(2))
+        #expect(second.received.isEmpty && workers[1 - home].metrics.groupReturns == 1)
         stage.rig.isolated = []
         stage.pass([second], for: .seconds(5))
         #expect(second.received.map(\.payload) == ["queued"])

@@ -171,6 +171,75 @@ struct HistoryTests {
     }
 
     @Test(
+        "a slow link to a subscriber lets nothing overtake a last publish or a will",
+        arguments: [QoS.atMostOnce, .atLeastOnce], ["last", "offline"])
+    func slowLink(qos: QoS, delayed: String) throws {
+        let stage = try stage(nodes: 3)
+        stage.pass([], for: .seconds(1))
+        // The inbox's leader publishes the will.
+        let leader = try #require(
+            stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: [0, 0]) })
+        let (near, far) = ((leader + 1) % 3, (leader + 2) % 3)
+        let watcher = stage.client("watcher", to: far)
+        _ = stage.subscribe(watcher, "status")
+        let old = device(stage, to: near, qos: qos, retain: false)
+        stage.settle([old, watcher]) { old.sending.isEmpty && watcher.received.count == 1 }
+        stage.rig.severed = [Rig.Direction(from: delayed == "last" ? near : leader, to: far)]
+        old.publish("status", "last", qos: qos)
+        stage.pass([watcher], turns: 3)
+        let next = RigClient(stage.rig, "device")
+        stage.connect(next, to: near)
+        next.publish("status", "back", qos: qos)
+        stage.pass([watcher, next], for: .milliseconds(300))
+        #expect(!watcher.received.contains { $0.payload == delayed })
+        stage.rig.severed = []
+        stage.settle([watcher, next]) { watcher.received.count == 4 }
+        #expect(watcher.received.map(\.payload) == ["online", "last", "offline", "back"])
+    }
+
+    @Test("a will does not overtake a message that waits for its retain range", arguments: 0..<3)
+    func slowRetainRange(slow: Int) throws {
+        let stage = try stage()
+        let worker = (slow + 1) % 3
+        let watcher = stage.client("watcher", to: worker)
+        _ = stage.subscribe(watcher, "status")
+        // Some of these client IDs have their inbox on another worker than the retain range.
+        for round in 0..<6 {
+            let device = device(stage, "device-\(round)", to: worker, retain: false)
+            stage.settle([device, watcher]) { device.sending.isEmpty }
+            stage.rig.isolated = [slow]
+            device.publish("status", "last", retain: true)
+            stage.pass([watcher], turns: 3)
+            device.cut()
+            stage.pass([watcher], for: .milliseconds(300))
+            stage.rig.isolated = []
+            stage.settle([watcher]) { watcher.received.count == 3 * (round + 1) }
+            #expect(watcher.received.suffix(3).map(\.payload) == ["online", "last", "offline"])
+        }
+    }
+
+    @Test("an eviction that overtakes the grant of a client ID does not release the ID early")
+    func earlyEviction() throws {
+        let stage = try RigStage(workers: 2) { ($0.rangesPerStore, $0.lateMailPercent) = (1, 90) }
+        let workers = stage.rig.rigWorkers.map(\.worker)
+        let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
+        let clients = (0..<2).map { _ in RigClient(stage.rig, "device") }
+        for client in clients { stage.connect(client, to: 1 - home) }
+        stage.settle([]) { !stage.frames(.ownerEvict, to: 1 - home).isEmpty }
+        stage.rig.isolated = [home]
+        stage.deliver(
+            .ownerEvict, stage.frames(.ownerEvict, to: 1 - home), from: home, to: 1 - home)
+        stage.pass(clients, turns: 10)
+        #expect(clients.allSatisfy { $0.connack == nil })
+        #expect(stage.frames(.ownerReleased, to: home).isEmpty)
+        stage.rig.isolated = []
+        stage.settle(clients) {
+            clients.contains { $0.disconnect?.reasonCode == .sessionTakenOver }
+                && clients.count(where: \.isConnected) == 1
+        }
+    }
+
+    @Test(
         "a slow subscriber of the will does not delay the next connection",
         arguments: [0, 60] as [UInt32])
     func slowSubscriber(expiry: UInt32) throws {

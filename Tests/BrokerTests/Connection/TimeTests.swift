@@ -44,14 +44,10 @@ struct TimeTests {
         client.connect(to: 1) { $0.keepAlive = 60 }
         #expect(rig.settle([client]) { client.isConnected })
         let began = rig.now
-        rig.skip(.seconds(88))
-        rig.step()
-        client.receive()
-        #expect(client.isConnected)
-        rig.skip(.seconds(3))
+        // The simulated clock advances by itself while the rig is idle. A skip would look like a
+        // stall, which defers timeouts.
         #expect(rig.settle([client]) { client.link == nil })
-        // The simulated clock advances by itself while the rig is idle.
-        #expect(rig.now - began < .seconds(100))
+        #expect((Duration.seconds(89)...Duration.seconds(93)).contains(rig.now - began))
         #expect(client.disconnect?.reasonCode == (isOld ? nil : .keepAliveTimeout))
     }
 

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import KV
 import MQTT
 import Simulation
 import Testing
@@ -119,6 +120,32 @@ struct ReplayedVersionsTests {
             let had = Set(subscriber.received.filter { $0.payload == "older" }.map(\.topic))
             #expect(had.count == 120, "\(120 - had.count) are missing")
         }
+    }
+
+    @Test("a retained message that a newer one has overtaken is not delivered")
+    func overtaken() throws {
+        let stage = try RigStage(workers: 1) {
+            // The page must stay in transit for a step, so that the test can hold it.
+            ($0.nodes, $0.rangesPerStore, $0.lateMailPercent) = (3, 1, 80)
+        }
+        stage.pass([], for: .seconds(1))
+        let leader = try #require(
+            stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.retain, at: []) })
+        let far = (leader + 1) % 3
+        let publisher = stage.client("publisher", to: (leader + 2) % 3)
+        let subscriber = stage.client("subscriber", to: far)
+        publisher.publish("a", "older", qos: .atLeastOnce, retain: true)
+        stage.settle([publisher]) { publisher.sending.isEmpty }
+        _ = subscriber.subscribe(["a"])
+        stage.settle([]) {
+            stage.frames(.queryResponse, to: far).contains { $0.contains("older".utf8) }
+        }
+        stage.rig.severed = [Rig.Direction(from: leader, to: far)]
+        publisher.publish("a", "newer", qos: .atLeastOnce, retain: true)
+        stage.settle([subscriber]) { !subscriber.received.isEmpty }
+        stage.rig.severed = []
+        stage.pass([subscriber], for: .seconds(1))
+        #expect(subscriber.received.map(\.payload) == ["newer"])
     }
 
     @Test("a retained message precedes newer messages, and concurrent publishes arrive in order")

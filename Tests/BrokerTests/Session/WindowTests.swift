@@ -162,7 +162,7 @@ struct WindowTests {
         var window = OutboundWindow()
         window.open(1, .awaitsPuback)
         var sequence: UInt64 = 2
-        while window.hasRoom(for: sequence) {
+        while window.hasRoom(for: sequence), sequence < 2 * OutboundWindow.span {
             window.open(sequence, .awaitsPuback)
             window.finish(sequence)
             sequence += 1

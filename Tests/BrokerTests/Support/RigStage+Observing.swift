@@ -21,4 +21,15 @@ extension RigStage {
         }
         return bodies
     }
+
+    /// Hands frames to a worker at once, ahead of those that are on their way.
+    func deliver(_ kind: MessageKind, _ bodies: [[UInt8]], from sender: Int, to receiver: Int) {
+        let (buffer, worker) = (SendBuffer(), rig.rigWorkers[receiver].worker)
+        for body in bodies { buffer.send(kind, to: worker.address) { $0.append(body) } }
+        withExtendedLifetime(buffer) {
+            worker.mail(
+                buffer.block(to: worker.address).bytes.bytes,
+                from: rig.rigWorkers[sender].worker.address)
+        }
+    }
 }
