@@ -31,6 +31,8 @@ for seed in first..<(first + count) {
     total.retired += report.retired
     total.moments.merge(report.moments, uniquingKeysWith: +)
     if count == 1 || !report.failures.isEmpty { line(report.text) }
+    // One seed is enough to catch a mutant.
+    if failed > 0, getenv("APUS_MUTANT") != nil { exit(1) }
 }
 line(
     "\(count) runs, \(failed) failed, \(total.acknowledged) commands acknowledged, "
