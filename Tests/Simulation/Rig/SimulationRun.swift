@@ -293,6 +293,7 @@ package final class SimulationRun {
             Self.setQueues(tenants, options.queueLength + step / 500 % 2, options)
         }
         rig.step()
+        for willClient in willClients { willClient.recordMajorityStop() }
         if step % 100 == 0, let violation = rig.roleViolations.first { journal.fail(violation) }
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if options.stepsBetweenHomeMoves > 0, !isQuiet { moveHome() }

@@ -14,8 +14,8 @@ package final class WillClient {
     private enum WillExpectation {
         case comes
         case never
-        /// Either outcome is allowed: the connection got no CONNACK, or a node crashed at about
-        /// that time.
+        /// Either outcome is allowed: the connection got no CONNACK, a node crashed at about that
+        /// time, or the will may have been postponed.
         case open
     }
 
@@ -39,6 +39,10 @@ package final class WillClient {
         var ending: Ending?
         var endedAt: UInt64 = 0
         var expectation = WillExpectation.open
+        /// Nil once the server has closed the connection.
+        var link: Rig.Link?
+        /// Whether its node saw the majority stopping while the connection was open.
+        var sawMajorityStop = false
     }
 
     package static let topic = "last-will"
@@ -88,6 +92,28 @@ package final class WillClient {
         start < mayEndUntil || deaths.contains { $0 + Self.deathSpan >= start }
     }
 
+    /// Call this after each step, before a node is killed.
+    func recordMajorityStop() {
+        for index in attempts.indices {
+            guard let link = attempts[index].link else { continue }
+            let host = rig.rigWorkers[link.worker].worker.host
+            let view = host.clusterView
+            if !view.stopping.isEmpty,
+                (host.map[.system] + host.map[.inbox]).contains(where: view.isLosingQuorum)
+            {
+                attempts[index].sawMajorityStop = true
+            }
+            if !rig.isOpen(link) { attempts[index].link = nil }
+        }
+    }
+
+    /// A stop that ends the majority postpones a will, and the next connection cancels it. The
+    /// node's view counts only if a node did exit at about that time.
+    private func mayBePostponed(_ attempt: ConnectionAttempt) -> Bool {
+        attempt.sawMajorityStop
+            && deaths.contains { abs($0.distance(to: attempt.endedAt)) <= Self.deathSpan }
+    }
+
     // MARK: Acting
 
     package func act(
@@ -128,6 +154,7 @@ package final class WillClient {
             to: random.below(rig.rigWorkers.count), cleanStart: cleanStart,
             expirySeconds: expirySeconds
         ) { $0.will = will }
+        attempts[attempts.count - 1].link = client.link
     }
 
     private func leave(_ step: Int, _ random: inout SeededRandom, _ journal: inout Journal) {
@@ -246,6 +273,10 @@ package final class WillClient {
         // The last connection is still open.
         if let last = attempts.indices.last, attempts[last].ending == nil {
             attempts[last].expectation = .never
+        }
+        for (index, attempt) in attempts.enumerated()
+        where attempt.expectation == .comes && mayBePostponed(attempt) {
+            attempts[index].expectation = .open
         }
         for attempt in attempts {
             switch attempt.expectation {
