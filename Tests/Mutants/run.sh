@@ -82,8 +82,9 @@ try_unmutated() { # by
     local log="$copy/logs/${1//[^A-Za-z0-9]/-}"
     # shellcheck disable=SC2086
     try "$log" $1 && return
+    [ $? != 124 ] || echo "  timed out" >>"$log"
     echo "FAILS WITHOUT ANY MUTATION: $1"
-    grep -E '✘|timed out' "$log" | head -5
+    grep -E '✘|^  ' "$log" | head -5
     echo "$1" >>"$copy/broken"
 }
 
