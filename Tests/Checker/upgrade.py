@@ -14,6 +14,7 @@ import contextlib
 import os
 import pathlib
 import random
+import re
 import signal
 import sys
 import tempfile
@@ -77,11 +78,12 @@ def expect_format(cluster, version):
         f"every directory has format {version}")
 
 
-def expect_no_finalize(node, reason):
+def expect_no_finalize(node, newest):
+    reason = rf"works only with (version|versions \d+ to) {newest}\b"
     try:
         ctl(node, "cluster finalize")
     except Failure as error:
-        expect(reason in str(error), f"finalize was refused for another reason: {error}")
+        expect(re.search(reason, str(error)), f"finalize was refused for another reason: {error}")
     else:
         raise Failure("an incomplete upgrade was finalized")
 
@@ -91,14 +93,14 @@ def upgrade(cluster, current, following, is_patched):
     old = status(first)["activeVersion"]
     install(cluster, first, following)
     for node in (first, second):
-        expect_no_finalize(node, f"works only with version {old}")
+        expect_no_finalize(node, old)
     install(cluster, second, following)
     install(cluster, third, following)
     expect(status(first)["canFinalize"], "the upgrade cannot be finalized")
     expect(not loop_counts(first), "the new command was used before the upgrade was finalized")
     expect_format(cluster, old)
     install(cluster, second, current)
-    expect_no_finalize(first, f"works only with version {old}")
+    expect_no_finalize(first, old)
     install(cluster, second, following)
     expect(ctl(third, "cluster finalize")["activeVersion"] == old + 1, "finalize did not raise the version")
     expect_format(cluster, old + 1)
