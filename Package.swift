@@ -89,21 +89,36 @@ var targets: [Target] = [
     module("Raft", ["Base"]),
     module("EventLoops", ["Base", "CLinux", "COpenSSL"]),
     module("Cluster", ["Base", "EventLoops"]),
-    module("KV", ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
-    module("Dist", ["Base", "MQTT", "KV"]),
-    module("Inbox", ["Base", "MQTT", "KV"]),
-    module("Retain", ["Base", "MQTT", "KV"]),
-    module("Policy", ["Base", "MQTT", "KV", "CCrypt"]),
+    module("RangeModel", ["Base", "Raft"]),
+    module("KV", ["Base", "Raft", "EventLoops", "Cluster", "RangeModel", "CRocksDB"]),
+    module("Dist", ["Base", "MQTT", "RangeModel"]),
+    module("Inbox", ["Base", "MQTT", "RangeModel"]),
+    module("Retain", ["Base", "MQTT", "RangeModel"]),
+    module("Policy", ["Base", "MQTT", "RangeModel", "CCrypt"]),
+    module("NodeAPI", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Policy"]),
+    module("NodeSetup", ["Base", "RangeModel", "Policy"]),
+    module("Backups", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy"]),
+    module("NodeServices", ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
     module(
         "Broker",
         [
-            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Retain",
-            "Policy",
+            "Base", "MQTT", "Cluster", "RangeModel", "KV", "Dist", "Inbox", "Retain", "Policy",
+            "NodeAPI",
+        ]),
+    module(
+        "NodeRuntime",
+        [
+            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "RangeModel", "KV", "Dist",
+            "Inbox", "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker",
+            "NodeServices",
         ]),
     module("Sinks", ["Base", "MQTT", "Policy"]),
     module(
         "SinkRuntime",
-        ["Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "Broker", "Sinks", "CLinux"]),
+        [
+            "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup", "Sinks",
+            "NodeServices", "CLinux",
+        ]),
 
     .target(
         name: "TestKit", dependencies: ["Base"], path: "Tests/TestKit",
@@ -131,30 +146,34 @@ var targets: [Target] = [
         ["Base", "EventLoops", "Cluster", "GossipSimulation", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
     .target(
-        name: "RangeSimulation", dependencies: ["Base", "KV"], path: "Tests/Simulation/Ranges/Net",
+        name: "RangeSimulation", dependencies: ["Base", "RangeModel", "KV"],
+        path: "Tests/Simulation/Ranges/Net",
         swiftSettings: sourceSettings),
     tests(
-        "KVTests", ["Base", "KV", "Raft", "Cluster", "RangeSimulation", "TestKit"],
+        "KVTests", ["Base", "Raft", "Cluster", "RangeModel", "KV", "RangeSimulation", "TestKit"],
         resources: [.copy("Transcripts")]),
-    tests("StorageTests", ["Base", "EventLoops", "KV", "RangeSimulation", "TestKit"]),
-    tests("DistTests", ["Base", "MQTT", "KV", "Dist", "TestKit"]),
-    tests("InboxTests", ["Base", "MQTT", "KV", "Inbox", "TestKit"]),
-    tests("RetainTests", ["Base", "MQTT", "KV", "Retain", "TestKit"]),
     tests(
-        "PolicyTests", ["Base", "MQTT", "KV", "Policy", "TestKit"] + fuzzing,
+        "StorageTests", ["Base", "EventLoops", "RangeModel", "KV", "RangeSimulation", "TestKit"]),
+    tests("DistTests", ["Base", "MQTT", "RangeModel", "Dist", "TestKit"]),
+    tests("InboxTests", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "TestKit"]),
+    tests("RetainTests", ["Base", "MQTT", "RangeModel", "Retain", "TestKit"]),
+    tests(
+        "PolicyTests",
+        ["Base", "MQTT", "RangeModel", "KV", "Policy", "NodeSetup", "Broker", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
     .target(
         name: "Simulation",
         dependencies: [
-            "Base", "MQTT", "KV", "Inbox", "Retain", "Policy", "Broker", "RangeSimulation",
-            "Sinks", "SinkRuntime",
+            "Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
+            "Broker", "NodeRuntime", "SinkRuntime", "RangeSimulation",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(
         "BrokerTests",
         [
-            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox", "Policy",
-            "Broker", "Sinks", "SinkRuntime", "Simulation", "TestKit",
+            "Base", "MQTT", "WebSocket", "EventLoops", "RangeModel", "KV", "Dist", "Inbox",
+            "Retain", "Policy", "NodeAPI", "NodeSetup", "Sinks", "Broker", "NodeServices",
+            "NodeRuntime", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
     tests("SinksTests", ["Base", "Policy", "Sinks"]),
     tests("TestKitTests", ["TestKit"]),
@@ -172,7 +191,10 @@ var targets: [Target] = [
     tests("MicroTests", ["TestKit", "CMallocCount", "apus-bench"]),
     tests(
         "Conformance",
-        ["Base", "MQTT", "KV", "EventLoops", "Policy", "Broker", "WebSocket", "CLinux", "TestKit"],
+        [
+            "Base", "MQTT", "WebSocket", "EventLoops", "Policy", "NodeSetup", "NodeRuntime",
+            "CLinux", "TestKit",
+        ],
         exclude: [
             "Clients", "attacks", "choices", "clients.sh", "serve.sh", "soak.sh", "statements",
         ]),
@@ -190,8 +212,8 @@ var targets: [Target] = [
     tool(
         "apus-bench", path: "Perf/Micro",
         [
-            "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist", "Policy",
-            "Broker", "CMallocCount",
+            "Base", "MQTT", "Raft", "EventLoops", "Cluster", "RangeModel", "KV", "Dist", "Policy",
+            "NodeAPI", "NodeSetup", "Broker", "NodeRuntime", "CMallocCount",
         ]),
     .target(name: "PerfReport", path: "Perf/Report", swiftSettings: swiftSettings),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
@@ -219,11 +241,12 @@ if !coreOnly {
         cShim("CYAML", links: ["yaml"]),
         cShim("CKafka"),
         cShim("CPostgres"),
+        module("JSONCoding", []),
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "CResources", "Sinks",
-                "SinkRuntime",
+                "Base", "MQTT", "EventLoops", "RangeModel", "KV", "Policy", "NodeAPI", "NodeSetup",
+                "Backups", "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -234,13 +257,13 @@ if !coreOnly {
         tests(
             "AdminTests",
             [
-                "Base", "MQTT", "EventLoops", "Policy", "Broker", "Sinks", "SinkRuntime", "Admin",
-                "TestKit",
+                "Base", "MQTT", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Sinks",
+                "NodeServices", "NodeRuntime", "SinkRuntime", "JSONCoding", "Admin", "TestKit",
             ]),
         .target(
             name: "Integrations",
             dependencies: [
-                "Base", "MQTT", "Policy", "CCurl", "COpenSSL",
+                "Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL",
                 .product(name: "JWTKit", package: "jwt-kit"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -248,19 +271,19 @@ if !coreOnly {
         module(
             "Connectors",
             [
-                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
-                "CPostgres",
+                "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
+                "CLinux", "CKafka", "CPostgres",
             ]),
         tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
-            dependencies: ["Base", "Policy", "CYAML"],
+            dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
         module(
             "ApusKit",
             [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Sinks", "SinkRuntime",
-                "ConfigurationFiles",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
+                "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
             ]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
         .target(
@@ -268,17 +291,26 @@ if !coreOnly {
             dependencies: [
                 "Base", .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/CommandLines", swiftSettings: swiftSettings),
+        // `apus ctl` mostly waits for the network, so optimizing it would only slow the build.
+        .target(
+            name: "Ctl",
+            dependencies: [
+                "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
+                "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(
             name: "apus",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin", "CommandLines",
-                "ConfigurationFiles", "Integrations", "Sinks", "SinkRuntime", "Connectors",
+                "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
+                "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
+                "Admin", "Connectors", "CommandLines", "Ctl",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),
-        tests("apusTests", ["Policy", "Base", "TestKit", "ConfigurationFiles"]),
+        tests("apusTests", ["Base", "Policy", "NodeSetup", "ConfigurationFiles", "TestKit"]),
         .target(
             name: "PerfLoad",
             dependencies: [
@@ -288,7 +320,7 @@ if !coreOnly {
         tests(
             "PerfTests",
             [
-                "Base", "MQTT", "WebSocket", "EventLoops", "Broker", "PerfLoad", "PerfReport",
+                "Base", "MQTT", "WebSocket", "EventLoops", "NodeRuntime", "PerfLoad", "PerfReport",
                 "TestKit",
             ]),
         .executableTarget(

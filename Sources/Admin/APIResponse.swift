@@ -45,15 +45,6 @@ extension Response {
     }
 }
 
-extension JSONEncoder {
-    /// The encoder of all response bodies. Keys are sorted, so that equal values give equal bytes.
-    static var api: JSONEncoder {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return encoder
-    }
-}
-
 /// An API error, sent as `application/problem+json` (RFC 9457).
 struct Problem: Error, Sendable {
     var status: HTTPResponse.Status

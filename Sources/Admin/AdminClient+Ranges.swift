@@ -1,7 +1,8 @@
 import Base
-import Broker
 import KV
 import NIOCore
+import NodeAPI
+import NodeServices
 
 /// Lists ranges, and sends a change to a range's leader on whichever node and loop it is.
 extension AdminClient {

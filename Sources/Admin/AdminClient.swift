@@ -1,7 +1,8 @@
 import Base
-import Broker
+import EventLoops
 import NIOCore
-import Policy
+import NodeAPI
+import NodeServices
 
 /// Sends admin requests to a node's `AdminGateway` from async code, with a timeout.
 struct AdminClient: Sendable {

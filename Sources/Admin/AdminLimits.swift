@@ -58,8 +58,4 @@ package enum AdminLimits {
     /// `allRequestsMax` requests, that stays below `NodeRequestLimits.openMax`.
     package static let presplitTime = Duration.seconds(5)
     package static let presplitConcurrency = 8
-    /// The maximum nesting depth of a JSON document.
-    package static let jsonDepthMax = 16
-    /// The maximum number of values in a JSON document. It bounds the decoder's memory.
-    package static let jsonValuesMax = 2_000_000
 }

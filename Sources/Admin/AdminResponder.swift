@@ -1,9 +1,9 @@
 import Base
-import Broker
 import HTTPTypes
 import Hummingbird
 import HummingbirdCore
 import NIOCore
+import NodeServices
 
 /// Handles one HTTP request from its head to its response: the timeout, the limits of the head, and
 /// routing. `RouteResponder` does the rest.

@@ -1,5 +1,4 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
 import HTTPTypes
@@ -7,7 +6,7 @@ import HummingbirdCore
 import Logging
 import NIOCore
 import NIOPosix
-import Policy
+import NodeServices
 
 /// The address and options of the HTTP listener.
 package struct AdminOptions: Sendable {

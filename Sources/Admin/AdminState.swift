@@ -1,6 +1,6 @@
 import Base
-import Broker
 import EventLoops
+import NodeAPI
 import Policy
 
 /// The HTTP listener's own state: API keys, the version, request counts and cached metrics.

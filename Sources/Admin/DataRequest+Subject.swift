@@ -1,5 +1,4 @@
-import Broker
-import Policy
+import NodeAPI
 
 extension DataRequest {
     /// What was not found if the request fails with `notFound`.

@@ -1,5 +1,4 @@
 import Base
-import Broker
 
 /// A node as a request names it: by its ID or by its `node.name`. A name is never a number.
 enum NodeReference: Decodable, Equatable, Sendable, CustomStringConvertible {

@@ -1,5 +1,6 @@
 import Base
 import CResources
+import JSONCoding
 
 /// The OpenAPI document, merged from the fragments in `Resources/OpenAPI`.
 ///

@@ -1,6 +1,7 @@
 import Base
-import Broker
 import KV
+import NodeAPI
+import RangeModel
 
 /// Errors of splits and leadership transfers.
 extension Problem {

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import Policy
+import NodeAPI
 
 /// Errors that name the resource that was not found or the quota that was exceeded.
 extension Problem {

@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// What the API asks of the process that serves it. The closures are called on any thread, and must

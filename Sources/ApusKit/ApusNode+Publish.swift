@@ -1,6 +1,7 @@
 import Base
-import Broker
 import MQTT
+import NodeAPI
+import NodeServices
 import Policy
 
 extension ApusNode {

@@ -1,4 +1,6 @@
-import Broker
+@_exported import KV
+import NodeSetup
+@_exported import Policy
 // The extension points and their types are declared in these two modules.
 @_exported import KV
 @_exported import Policy

@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// Puts the host program's authenticator in the place of the built-in methods, and keeps the bans.

@@ -1,6 +1,5 @@
-import Broker
 import ConfigurationFiles
-import Policy
+import NodeSetup
 
 /// Reads the options of an embedded node, and refuses those that only `apus serve` implements.
 enum EmbeddedOptions {

@@ -1,6 +1,7 @@
 import Base
-import Broker
 import EventLoops
+import NodeRuntime
+import NodeServices
 
 /// Carries requests to stop an embedded node to its loops, and its end to the waiting tasks.
 ///

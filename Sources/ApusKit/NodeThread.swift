@@ -1,7 +1,9 @@
 import Base
-import Broker
 import FoundationEssentials
 import Glibc
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 import SinkRuntime
 import Sinks

@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// Parses a YAML file into a format-independent `OptionValue` tree that records the line of every

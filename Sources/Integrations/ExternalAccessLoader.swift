@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// Builds the JWT authenticator and the HTTP callbacks from a configuration, at startup and at

@@ -1,7 +1,9 @@
 import Admin
 import Base
-import Broker
+import EventLoops
 import Glibc
+import NodeRuntime
+import NodeSetup
 import Policy
 
 /// Carries out what the HTTP API asks of the process: audit events, reloads and log levels.

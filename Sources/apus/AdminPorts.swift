@@ -1,6 +1,9 @@
 import Admin
 import Base
-import Broker
+import EventLoops
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 
 /// The HTTP listeners of a node. They all share the same API keys.
@@ -54,8 +57,6 @@ final class AdminPorts: NodeService {
             }
         }
     }
-
-    func nodeStarted(_ node: NodeHandle) { control.nodeStarted(node) }
 
     /// Reloads the key file. If it is invalid, the old keys stay in effect.
     func reload(_ configuration: Configuration) throws -> ServiceReload {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import CommandLines
+import Ctl
 import Glibc
 import Integrations
 

@@ -1,8 +1,11 @@
-import Admin
 import ArgumentParser
 import Base
-import Broker
+import Ctl
+import EventLoops
 import Integrations
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 
 /// `apus check`: reports every error in a configuration and in the files that it references.

@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// Finds what an editor or a file transfer has added to the cluster key.

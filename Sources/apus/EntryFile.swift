@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import Ctl
 import Glibc
 
 /// File access for `apus passwd` and `apus apikey`. Prints an error and exits with 1 on failure.

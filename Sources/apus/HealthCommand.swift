@@ -1,10 +1,10 @@
 import ArgumentParser
 import Base
 import CommandLines
+import Ctl
 import EventLoops
 import FoundationEssentials
 import Integrations
-import Policy
 
 /// `apus health`: a health check for containers and scripts, which then need no HTTP client.
 struct HealthCommand: ParsableCommand {

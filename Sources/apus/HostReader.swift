@@ -1,8 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
-import Policy
+import NodeRuntime
 
 /// Reads the host properties that the preflight checks need. Values that cannot be read are
 /// omitted.

@@ -1,7 +1,7 @@
 import Base
-import Broker
 import EventLoops
-import Policy
+import NodeRuntime
+import NodeSetup
 
 /// Adapts the configured addresses to this host at startup.
 enum NodeAddress {

@@ -2,7 +2,7 @@ import ArgumentParser
 import Base
 import ConfigurationFiles
 import FoundationEssentials
-import Policy
+import NodeSetup
 
 /// The command-line arguments that select option sources.
 struct OptionArguments: ParsableArguments {

@@ -2,6 +2,7 @@ import Admin
 import Base
 import EventLoops
 import FoundationEssentials
+import NodeSetup
 import Policy
 
 /// The process log. A dedicated thread writes the lines to standard error, so a slow reader never

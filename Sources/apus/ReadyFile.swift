@@ -1,7 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
+import NodeRuntime
 import Policy
 
 /// The ready file: one JSON object that tells the parent process about the running node. Written

@@ -1,12 +1,12 @@
-import Admin
 import ArgumentParser
 import Base
-import Broker
 import EventLoops
 import FoundationEssentials
 import Glibc
 import Integrations
-import Policy
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import SinkRuntime
 
 /// The exit codes of `apus serve`. An invalid command line exits with 64.
@@ -56,6 +56,7 @@ enum Serve {
         let node = try attempt(log) { () throws(NodeStartError) in
             try startNode(assembly, configuration, log)
         }
+        admin.control.nodeStarted(node.handle)
         startWatch.end()
         let report = NodeReport(node, assembly.options, admin)
         StartLines.write(
@@ -152,17 +153,5 @@ enum Serve {
             log.write(.error, "\(error)")
             throw error.isInConfiguration ? ServeExit.configuration : ServeExit.machine
         }
-    }
-}
-
-/// The system clocks. Only Shell code may read them.
-enum Clocks {
-    static var boot: Instant { EventLoop.clock }
-
-    static var wall: WallTime {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        return WallTime(
-            milliseconds: UInt64(max(now.tv_sec, 0)) * 1_000 + UInt64(now.tv_nsec) / 1_000_000)
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
-import Policy
+import Ctl
+import NodeSetup
 
 /// `apus serve`: runs a node.
 struct ServeCommand: ParsableCommand {

@@ -1,8 +1,9 @@
-import Admin
 import Base
-import Broker
 import EventLoops
 import Glibc
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 
 /// Handles signals, renewed certificates and the systemd watchdog while a node is serving.

@@ -1,6 +1,6 @@
-import Broker
 import Connectors
-import Policy
+import NodeRuntime
+import NodeSetup
 import SinkRuntime
 import Sinks
 

@@ -1,6 +1,6 @@
 import Base
-import Broker
-import Policy
+import NodeRuntime
+import NodeSetup
 
 /// The lines that are logged when a node starts serving.
 enum StartLines {

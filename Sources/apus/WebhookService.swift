@@ -1,6 +1,8 @@
-import Broker
+import EventLoops
 import Integrations
-import Policy
+import NodeRuntime
+import NodeServices
+import NodeSetup
 
 /// Runs the webhooks as a service of the node.
 final class WebhookService: NodeService {

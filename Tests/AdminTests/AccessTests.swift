@@ -1,6 +1,5 @@
 import Admin
 import Base
-import Broker
 import Policy
 import Testing
 

@@ -1,7 +1,6 @@
-import Admin
 import Base
-import Broker
-import Policy
+import JSONCoding
+import NodeAPI
 import Testing
 
 @Suite("HTTP endpoints", .serialized, .ownThreads)

@@ -1,6 +1,6 @@
 import Base
-import Broker
-import Policy
+import NodeServices
+import NodeSetup
 import SinkRuntime
 import Sinks
 

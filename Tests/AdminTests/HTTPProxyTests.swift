@@ -1,4 +1,3 @@
-import Admin
 import Base
 import Policy
 import Testing

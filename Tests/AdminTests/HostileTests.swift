@@ -1,6 +1,4 @@
-import Admin
 import Base
-import Broker
 import TestKit
 import Testing
 

@@ -1,4 +1,4 @@
-import Admin
+import JSONCoding
 import TestKit
 import Testing
 

@@ -1,5 +1,4 @@
-import Admin
-import Policy
+import JSONCoding
 import Testing
 
 @Suite("Publishes with an idempotency key", .serialized, .ownThreads)

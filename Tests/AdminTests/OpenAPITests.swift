@@ -1,6 +1,8 @@
 import Admin
 import Base
-import Broker
+import JSONCoding
+import NodeServices
+import NodeSetup
 import Policy
 import SinkRuntime
 import TestKit

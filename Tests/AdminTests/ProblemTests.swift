@@ -1,7 +1,7 @@
 import Admin
 import Base
-import Broker
-import Policy
+import JSONCoding
+import NodeSetup
 import TestKit
 import Testing
 

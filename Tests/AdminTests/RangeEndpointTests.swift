@@ -1,5 +1,6 @@
-import Admin
 import Base
+import JSONCoding
+import NodeAPI
 import TestKit
 import Testing
 

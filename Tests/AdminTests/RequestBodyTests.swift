@@ -1,4 +1,5 @@
 import Admin
+import JSONCoding
 import Testing
 
 @Suite("Request bodies and routing", .serialized, .ownThreads)

@@ -1,6 +1,7 @@
-import Admin
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
+import NodeServices
 import Policy
 import TestKit
 import Testing

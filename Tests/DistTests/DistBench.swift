@@ -1,6 +1,6 @@
 import Base
 import Dist
-import KV
+import RangeModel
 import TestKit
 import Testing
 

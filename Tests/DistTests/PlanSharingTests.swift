@@ -1,6 +1,6 @@
 import Base
 import Dist
-import KV
+import RangeModel
 import Testing
 
 @Suite("Plans that topics share")

@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import KV
+import RangeModel
 import Testing
 
 @Suite("The fence of a node with many clients")

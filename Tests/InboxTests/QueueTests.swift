@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import KV
+import RangeModel
 import Testing
 
 @Suite("Queues of persistent sessions")

@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 import RangeSimulation
 import Testing
 
@@ -21,7 +22,7 @@ private final class InstantGroup {
                 logPort: log, recovery: log.recovery)
         }
 
-        func receive(_ kind: KV.MessageKind, _ encode: (inout ByteWriter) -> Void) {
+        func receive(_ kind: MessageKind, _ encode: (inout ByteWriter) -> Void) {
             var writer = ByteWriter()
             encode(&writer)
             let home = WorkerAddress(node: identity.node, worker: WorkerIndex(0))

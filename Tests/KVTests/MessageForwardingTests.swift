@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 import RangeSimulation
 import Testing
 

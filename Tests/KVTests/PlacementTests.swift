@@ -1,6 +1,7 @@
 import Base
 import Foundation
 import KV
+import RangeModel
 import Testing
 
 @Suite("Placement: replicas are spread evenly and move as little as possible")

@@ -1,6 +1,7 @@
 import Base
 import Cluster
 import KV
+import RangeModel
 import RangeSimulation
 import Testing
 

@@ -1,6 +1,7 @@
 import Base
 import KV
 import Raft
+import RangeModel
 import RangeSimulation
 import TestKit
 import Testing

@@ -1,6 +1,7 @@
 import Base
 import KV
 import Raft
+import RangeModel
 import RangeSimulation
 import Testing
 
@@ -41,7 +42,7 @@ private final class IsolatedConsensus {
         receive(.replicaOpened, writer.array, from: Self.home)
     }
 
-    func receive(_ kind: KV.MessageKind, _ bytes: [UInt8], from address: WorkerAddress) {
+    func receive(_ kind: MessageKind, _ bytes: [UInt8], from address: WorkerAddress) {
         machine.receive(kind, bytes.span.bytes, from: address)
         log.endTurn(of: machine)
     }
@@ -70,8 +71,8 @@ private final class IsolatedConsensus {
     }
 
     /// The kinds of the messages queued for a worker address, in order.
-    func mail(to address: WorkerAddress) -> [KV.MessageKind] {
-        var kinds: [KV.MessageKind] = []
+    func mail(to address: WorkerAddress) -> [MessageKind] {
+        var kinds: [MessageKind] = []
         for block in sendBuffer.blocks where block.address == address {
             _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
         }
@@ -398,7 +399,7 @@ struct RejoinTests {
         let other = WorkerAddress(node: NodeID(1), worker: .consensus)
         machine.receive(.replicaGone, writer.array, from: other)
         let mail = machine.mail(to: IsolatedConsensus.home)
-        let known = [KV.MessageKind](repeating: .entryCommitted, count: 4) + [.replicaRemoved]
+        let known = [MessageKind](repeating: .entryCommitted, count: 4) + [.replicaRemoved]
         #expect(mail.filter(known.contains) == known)
     }
 

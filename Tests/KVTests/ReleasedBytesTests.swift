@@ -2,6 +2,7 @@ import Base
 import Cluster
 import Foundation
 import KV
+import RangeModel
 import TestKit
 import Testing
 

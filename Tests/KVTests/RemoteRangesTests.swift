@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 import Testing
 
 @Suite("Tracking of ranges that a node does not replicate")

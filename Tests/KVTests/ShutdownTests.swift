@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 import RangeSimulation
 import Testing
 
@@ -28,7 +29,7 @@ private final class ThreeNodeConsensus {
 
         var home: WorkerAddress { WorkerAddress(node: node, worker: WorkerIndex(0)) }
 
-        func receive(_ kind: KV.MessageKind, _ encode: (inout ByteWriter) -> Void) {
+        func receive(_ kind: MessageKind, _ encode: (inout ByteWriter) -> Void) {
             var writer = ByteWriter()
             encode(&writer)
             machine.receive(kind, writer.array.span.bytes, from: home)

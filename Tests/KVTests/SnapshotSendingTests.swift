@@ -1,6 +1,7 @@
 import Base
 import KV
 import Raft
+import RangeModel
 import RangeSimulation
 import Testing
 
@@ -46,7 +47,7 @@ private final class IsolatedLeader {
     }
 
     private func receive(
-        _ kind: KV.MessageKind, from sender: WorkerAddress, _ encode: (inout ByteWriter) -> Void
+        _ kind: MessageKind, from sender: WorkerAddress, _ encode: (inout ByteWriter) -> Void
     ) {
         var writer = ByteWriter()
         encode(&writer)

@@ -1,7 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import MQTT
+import NodeRuntime
 import PerfLoad
 import PerfReport
 import TestKit

@@ -1,5 +1,6 @@
 import Base
 import MQTT
+import NodeSetup
 import Policy
 import TestKit
 import Testing

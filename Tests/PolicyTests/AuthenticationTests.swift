@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import NodeSetup
 import Policy
 import TestKit
 import Testing

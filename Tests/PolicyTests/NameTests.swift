@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 import Testing
 

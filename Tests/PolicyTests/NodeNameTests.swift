@@ -1,4 +1,4 @@
-import Policy
+import NodeSetup
 import Testing
 
 @Suite("Node names")

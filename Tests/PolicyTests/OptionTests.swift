@@ -1,5 +1,6 @@
 import Base
 import Foundation
+import NodeSetup
 import Policy
 import Testing
 

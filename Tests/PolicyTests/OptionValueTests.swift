@@ -1,5 +1,5 @@
 import Base
-import Policy
+import NodeSetup
 import Testing
 
 @Suite("Empty values, lists and tenants without settings")

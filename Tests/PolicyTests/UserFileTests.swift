@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 import Testing
 

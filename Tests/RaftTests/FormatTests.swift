@@ -141,9 +141,9 @@ struct FormatTests {
         bytes[0] = 2
         #expect(Self.decode(bytes) == .failure(.unknownVersion(2)))
         bytes[0] = 1
-        bytes[1] = MessageKind.storageAppendResponse.rawValue
+        bytes[1] = RaftMessageKind.storageAppendResponse.rawValue
         #expect(Self.decode(bytes) == .failure(.unknownValue(bytes[1])))
-        bytes[1] = MessageKind.append.rawValue
+        bytes[1] = RaftMessageKind.append.rawValue
         bytes.replaceSubrange(12..<20, with: repeatElement(0xFF, count: 8))
         #expect(Self.decode(bytes) == .failure(.unknownValue(0xFF)))
     }

@@ -37,7 +37,7 @@ struct HostileTests {
             default: max(value &+ UInt64(random.below(4)), 1) - 1
             }
         }
-        let kinds = MessageKind.allCases
+        let kinds = RaftMessageKind.allCases
         var message = RaftMessage(
             kinds[random.below(kinds.count)], to: ReplicaID(UInt64(number)),
             from: ReplicaID(UInt64(random.below(5))), term: near(node.term),

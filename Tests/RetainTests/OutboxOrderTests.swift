@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 import Retain
 import Testing
 

@@ -1,6 +1,7 @@
 import Base
 import Glibc
 import KV
+import RangeModel
 import RangeSimulation
 import TestKit
 import Testing

@@ -1,6 +1,7 @@
 import Base
 import Foundation
 import KV
+import RangeModel
 import RangeSimulation
 import Testing
 

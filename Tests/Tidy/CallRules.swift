@@ -22,19 +22,19 @@ enum CallRules {
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
-        "Sources/Broker/Shell/AuthDispatcher", "Sources/Broker/Shell/NodeHandle",
-        "Sources/Broker/Shell/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
-        "Sources/Broker/Shell/AdminGateway", "Sources/Broker/Shell/SysTopicPublisher",
-        "Sources/Broker/Shell/PeerDirectory", "Sources/Broker/Shell/EventTopicPublisher",
+        "Sources/NodeRuntime/Shell/Worker/AuthDispatcher", "Sources/NodeRuntime/Shell/NodeHandle",
+        "Sources/Broker/Core/Cluster/Node/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
+        "Sources/NodeServices/Shell/AdminGateway", "Sources/NodeRuntime/Shell/SysTopicPublisher",
+        "Sources/NodeAPI/Shell/PeerDirectory", "Sources/NodeRuntime/Shell/EventTopicPublisher",
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
-        "Sources/Broker/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
+        "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
         // The responses of seed nodes, passed from the startup thread to a worker.
-        "Sources/Broker/Shell/SeedSearch",
+        "Sources/NodeRuntime/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.
         "Sources/ApusKit/",
     ]
@@ -73,7 +73,7 @@ enum CallRules {
         }
         + ["Task {", "Task.detached", "async", "await", "actor", "withTaskGroup"].map {
             Ban(
-                token: $0, belowLayer: 8,
+                token: $0, belowLayer: Layers.firstControlPlaneLayer,
                 remedy: "use actions and completions: tasks are not allowed below Admin")
         }
 

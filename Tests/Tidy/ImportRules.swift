@@ -55,9 +55,9 @@ enum ImportRules {
             )
         }
         if row.imports.contains(module) { return nil }
-        if row.layer >= 8 && Layers.librariesFromLayer8.contains(module) { return nil }
-        if row.layer >= 10 && Layers.librariesOfExecutable.contains(module) { return nil }
-        if row.layer >= 8 && Layers.librariesWithICU.contains(module) {
+        if row.layer >= Layers.firstControlPlaneLayer && Layers.librariesOfControlPlane.contains(module) { return nil }
+        if row.layer >= Layers.firstCommandLineLayer && Layers.librariesOfExecutable.contains(module) { return nil }
+        if row.layer >= Layers.firstControlPlaneLayer && Layers.librariesWithICU.contains(module) {
             if Layers.modulesWithICU.contains(name) { return nil }
             return (
                 "\(name) imports \(module), which links ICU into apus",
@@ -92,7 +92,7 @@ enum ImportRules {
         })
 
     static let folders = Rule.perFile(
-        "modules in layers 4 to 7 have Core and Shell", where: { $0.isSwift && $0.isInSources }
+        "modules in layers 4 to 8 have Core and Shell", where: { $0.isSwift && $0.isInSources }
     ) { file in
         guard let name = file.module, let row = Layers.row(name),
             (Layers.firstLayerWithCore...Layers.lastLayerWithCore).contains(row.layer),

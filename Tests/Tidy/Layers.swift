@@ -12,60 +12,88 @@ enum Layers {
     }
 
     static let rows: [Row] = [
-        Row(module: "Base", layer: 1, imports: ["CLinux", "COpenSSL", "CArgon2", "CMallocCount"]),
+        Row(module: "Base", layer: 1, imports: ["CArgon2", "CLinux", "COpenSSL"]),
         Row(module: "MQTT", layer: 2, imports: ["Base"]),
         Row(module: "WebSocket", layer: 2, imports: ["Base"]),
         Row(module: "Raft", layer: 2, imports: ["Base"]),
         Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
         Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
+        Row(module: "RangeModel", layer: 4, imports: ["Base", "Raft"]),
         Row(
             module: "KV", layer: 5,
-            imports: ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
-        Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV", "Cluster"]),
-        Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV", "CCrypt"]),
+            imports: ["Base", "Raft", "EventLoops", "Cluster", "RangeModel", "CRocksDB"]),
+        Row(module: "Dist", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
+        Row(module: "Inbox", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
+        Row(module: "Retain", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
+        Row(module: "Policy", layer: 5, imports: ["Base", "MQTT", "RangeModel", "CCrypt"]),
+        Row(
+            module: "NodeAPI", layer: 6,
+            imports: ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Policy"]),
+        Row(module: "NodeSetup", layer: 6, imports: ["Base", "RangeModel", "Policy"]),
+        Row(
+            module: "Backups", layer: 6,
+            imports: ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy"]),
+        Row(module: "Sinks", layer: 6, imports: ["Base", "MQTT", "Policy"]),
         Row(
             module: "Broker", layer: 7,
             imports: [
-                "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Retain",
-                "Inbox", "Policy",
-            ]),
-        Row(module: "Sinks", layer: 7, imports: ["Base", "MQTT", "Policy"]),
-        Row(
-            module: "SinkRuntime", layer: 8,
-            imports: [
-                "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "Broker", "Sinks", "CLinux",
+                "Base", "MQTT", "Cluster", "RangeModel", "KV", "Dist", "Inbox", "Retain", "Policy",
+                "NodeAPI",
             ]),
         Row(
-            module: "Admin", layer: 9,
+            module: "NodeServices", layer: 7,
+            imports: ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
+        Row(
+            module: "NodeRuntime", layer: 8,
             imports: [
-                "Base", "MQTT", "EventLoops", "Cluster", "KV", "Policy", "Broker", "CResources",
-                "Sinks", "SinkRuntime",
+                "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "RangeModel", "KV", "Dist",
+                "Inbox", "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker",
+                "NodeServices",
             ]),
         Row(
-            module: "Integrations", layer: 8,
-            imports: ["Base", "MQTT", "Policy", "CCurl", "COpenSSL"]),
-        Row(
-            module: "Connectors", layer: 9,
+            module: "SinkRuntime", layer: 9,
             imports: [
-                "Base", "MQTT", "EventLoops", "Policy", "Sinks", "Integrations", "CLinux", "CKafka",
-                "CPostgres",
+                "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup",
+                "Sinks", "NodeServices", "CLinux",
             ]),
-        Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy", "CYAML"]),
         Row(
-            module: "ApusKit", layer: 9,
+            module: "Integrations", layer: 9,
+            imports: ["Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL"]),
+        Row(
+            module: "ConfigurationFiles", layer: 9,
+            imports: ["Base", "Policy", "NodeSetup", "CYAML"]),
+        Row(module: "JSONCoding", layer: 9, imports: []),
+        Row(
+            module: "Admin", layer: 10,
             imports: [
-                "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "ConfigurationFiles",
-                "Sinks", "SinkRuntime",
+                "Base", "MQTT", "EventLoops", "RangeModel", "KV", "Policy", "NodeAPI", "NodeSetup",
+                "Backups", "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
             ]),
-        Row(module: "CommandLines", layer: 10, imports: ["Base"]),
         Row(
-            module: "apus", layer: 11,
+            module: "Connectors", layer: 10,
             imports: [
-                "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
-                "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
-                "Integrations", "Sinks", "SinkRuntime", "Connectors", "CommandLines",
+                "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
+                "CKafka", "CLinux", "CPostgres",
+            ]),
+        Row(
+            module: "ApusKit", layer: 10,
+            imports: [
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
+                "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
+            ]),
+        Row(module: "CommandLines", layer: 11, imports: ["Base"]),
+        Row(
+            module: "Ctl", layer: 12,
+            imports: [
+                "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
+                "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+            ]),
+        Row(
+            module: "apus", layer: 13,
+            imports: [
+                "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
+                "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
+                "Admin", "Connectors", "CommandLines", "Ctl",
             ]),
     ]
 
@@ -76,7 +104,7 @@ enum Layers {
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
     /// reach the C library only through CLinux, so that all calls are in one place.
-    static let librariesFromLayer8: Set<String> = [
+    static let librariesOfControlPlane: Set<String> = [
         "FoundationEssentials", "Glibc", "Synchronization", "Logging", "Hummingbird",
         "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes", "JWTKit",
         "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
@@ -111,7 +139,10 @@ enum Layers {
 
     /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
     static let firstLayerWithCore = 4
-    static let lastLayerWithCore = 7
+    static let lastLayerWithCore = 8
+    /// Modules from this layer on may use Foundation, Swift concurrency and packages.
+    static let firstControlPlaneLayer = 9
+    static let firstCommandLineLayer = 11
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 

@@ -85,12 +85,12 @@ struct RuleTests {
             bad: "import class Foundation.Thread", good: "import Foundation",
             goodPath: "Sources/ApusKit/A.swift"),
         RuleSample(
-            rule: ImportRules.core, path: "Sources/Broker/Core/Session.swift",
+            rule: ImportRules.core, path: "Sources/Broker/Core/Connections/Session.swift",
             bad: "import EventLoops", good: "import MQTT"),
         RuleSample(
             rule: ImportRules.folders, path: "Sources/Broker/Session.swift",
             bad: "struct A {}", good: "struct A {}",
-            goodPath: "Sources/Broker/Core/Session.swift"),
+            goodPath: "Sources/Broker/Core/Connections/Session.swift"),
         RuleSample(
             rule: ImportRules.testable, path: "Tests/MQTTTests/A.swift",
             bad: "@testable import MQTT", good: "import MQTT"),

@@ -1,5 +1,6 @@
 import ConfigurationFiles
 import Foundation
+import NodeSetup
 import Policy
 import Testing
 

@@ -1,5 +1,5 @@
 import ConfigurationFiles
-import Policy
+import NodeSetup
 import Testing
 
 @Suite("Forms of YAML files")

@@ -1,8 +1,9 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
 import MQTT
+import NodeRuntime
+import NodeSetup
 import Policy
 
 /// A node whose loops are driven manually on one thread, with clients on real sockets. It covers

@@ -1,6 +1,8 @@
 import Base
 import Broker
 import KV
+import NodeAPI
+import NodeSetup
 import Policy
 
 /// A port that keeps nothing per connection. It counts and discards output, and allows everything.

@@ -1,19 +1,21 @@
 import Base
 import Broker
 import KV
+import NodeRuntime
 import Policy
+import RangeModel
 
 /// The workers of two nodes on one thread, with a simulated clock. `front` has the clients and no
 /// replica. `store` leads all ranges, in memory and without Raft.
 final class WorkerPair {
     /// One worker, and the mail that waits for it.
     final class Side {
-        let worker: Worker<SocketlessPort>
+        let worker: Worker
         let port: SocketlessPort
         var isAlive = true
         fileprivate var mail: [(bytes: [UInt8], sender: WorkerAddress)] = []
 
-        fileprivate init(_ makeWorker: (SocketlessPort) -> Worker<SocketlessPort>) {
+        fileprivate init(_ makeWorker: (SocketlessPort) -> Worker) {
             port = SocketlessPort()
             worker = makeWorker(port)
         }
@@ -95,7 +97,7 @@ final class WorkerPair {
         }
     }
 
-    private func carryMail(of worker: Worker<SocketlessPort>) {
+    private func carryMail(of worker: Worker) {
         for block in worker.sendBuffer.blocks where !block.bytes.isEmpty {
             let receiver = block.address == front.worker.address ? front : store
             if receiver.isAlive { receiver.mail.append((block.bytes.array, worker.address)) }

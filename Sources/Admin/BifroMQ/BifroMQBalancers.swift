@@ -1,6 +1,6 @@
 import Base
-import Broker
 import KV
+import NodeAPI
 
 /// The endpoints below `/store/balancer` of BifroMQ's API.
 ///

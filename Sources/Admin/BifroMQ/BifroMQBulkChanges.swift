@@ -1,6 +1,7 @@
 import Base
-import Broker
 import NIOCore
+import NodeAPI
+import NodeServices
 import Policy
 
 /// The operations of BifroMQ's API that remove many of a tenant's connections, sessions or retained

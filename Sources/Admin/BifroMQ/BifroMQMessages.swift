@@ -1,7 +1,7 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
+import NodeServices
 
 /// `POST /pub` and `POST /retain` of BifroMQ's API. The body is the payload.
 enum BifroMQMessages {

@@ -1,7 +1,8 @@
 import Base
-import Broker
 import FoundationEssentials
 import HTTPTypes
+import NodeAPI
+import NodeServices
 import Policy
 
 /// A request to BifroMQ's API, whose parameters are headers.

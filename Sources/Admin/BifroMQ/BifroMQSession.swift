@@ -1,4 +1,5 @@
-import Broker
+import NodeAPI
+import NodeServices
 import Policy
 
 /// A session that a request to BifroMQ's API names.

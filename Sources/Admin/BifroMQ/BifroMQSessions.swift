@@ -1,8 +1,7 @@
 import Base
-import Broker
 import FoundationEssentials
 import MQTT
-import Policy
+import NodeAPI
 
 /// `GET /session`, `GET /session/inbox` and `DELETE /kill` of BifroMQ's API.
 enum BifroMQSessions {

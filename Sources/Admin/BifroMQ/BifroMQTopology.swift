@@ -1,6 +1,5 @@
 import Base
-import Broker
-import KV
+import NodeAPI
 
 /// The endpoints of BifroMQ's API that describe nodes, services, stores and ranges.
 ///

@@ -1,3 +1,5 @@
+import JSONCoding
+
 /// Decodes request bodies with `JSONDecoder`, and reports what is wrong with one as a `Problem`.
 enum RequestBody {
     static func decode<Body: Decodable>(_ type: Body.Type, from bytes: [UInt8]) throws(Problem)

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import KV
+import NodeAPI
 
 /// Endpoints that show, pause and resume the balancer of the whole cluster.
 enum BalancerEndpoint {

@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 
 /// Endpoints that list the cluster's nodes, and that drain and remove nodes.
 enum ClusterEndpoint {

@@ -1,5 +1,6 @@
 import Base
-import Broker
+import NodeAPI
+import NodeServices
 
 /// The liveness and readiness endpoints.
 enum HealthEndpoint {

@@ -1,5 +1,6 @@
 import Base
 import NIOCore
+import NodeSetup
 import Policy
 
 /// Endpoints about the caller and about the process that receives the request.

@@ -1,7 +1,6 @@
 import Base
-import Broker
-import KV
 import NIOCore
+import NodeAPI
 
 /// Splits a store in advance, until it has a given number of ranges.
 ///

@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// A message to publish, as a request body describes it.
 struct PublishBody: Decodable {

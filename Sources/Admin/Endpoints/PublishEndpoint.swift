@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// Publishes a message through the API. The response is sent when the outcome is known. For QoS 1
 /// and 2, the message has by then been stored or queued for every receiver.

@@ -1,5 +1,6 @@
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
 
 /// Endpoints that start, show and stop a rebalance of the clients' connections.
 ///

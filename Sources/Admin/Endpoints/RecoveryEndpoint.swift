@@ -1,6 +1,6 @@
 import Base
-import Broker
 import KV
+import RangeModel
 
 /// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {

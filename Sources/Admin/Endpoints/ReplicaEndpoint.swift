@@ -1,6 +1,6 @@
 import Base
-import Broker
 import KV
+import NodeAPI
 
 /// Endpoints that show and change the number of voters of each store.
 enum ReplicaEndpoint {

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import Policy
+import NodeAPI
 
 /// Endpoints that list, show and delete retained messages.
 enum RetainedEndpoint {

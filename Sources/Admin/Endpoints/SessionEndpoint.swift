@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeAPI
 import Policy
 
 /// Endpoints that search, show, disconnect and discard sessions.

@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// Endpoints that subscribe and unsubscribe on behalf of a session.
 enum SubscriptionEndpoint {

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import KV
+import NodeAPI
 
 /// Endpoints that show the cluster version and finalize an upgrade.
 enum VersionEndpoint {

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import NIOCore
+import NodeServices
 
 /// Determines the client's address, from the PROXY header if the listener expects one. Confined to
 /// its connection's event loop.

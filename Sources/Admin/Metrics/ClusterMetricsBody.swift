@@ -1,7 +1,7 @@
 import Base
-import Broker
 import FoundationEssentials
 import KV
+import NodeAPI
 import Policy
 
 /// The response of `GET /api/v1/cluster/metrics`.

@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 
 /// Serves this node's metrics in the Prometheus text format, and the cluster's as JSON.
 enum MetricsEndpoint {

@@ -1,7 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import KV
+import NodeAPI
 import Policy
 
 /// Builds the body of `/metrics` in the Prometheus text format.

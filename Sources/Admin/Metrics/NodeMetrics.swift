@@ -1,6 +1,6 @@
 import Base
-import Broker
 import KV
+import NodeAPI
 
 /// The metrics of one node, merged from the snapshots of its loops.
 struct NodeMetrics: Sendable {

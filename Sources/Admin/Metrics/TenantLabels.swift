@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 
 /// Limits the values of the `tenant` label to `NodeRequestLimits.tenantsInMetrics` on the whole
 /// node. A tenant that has a label keeps it, so that no counter falls.

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import EventLoops
+import NodeAPI
 import Policy
 
 /// Finds the alerts of one node. The thresholds are those of the Prometheus rules, but a condition

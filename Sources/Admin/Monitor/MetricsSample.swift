@@ -1,6 +1,7 @@
 import Base
-import Broker
+import JSONCoding
 import KV
+import NodeAPI
 import Policy
 
 /// The main metrics of one interval, of a node or summed over nodes.

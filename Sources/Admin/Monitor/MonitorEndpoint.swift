@@ -1,5 +1,7 @@
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
+import NodeSetup
 import Policy
 
 /// Endpoints that merge what each node's `NodeMonitor` keeps. Every response names the nodes whose

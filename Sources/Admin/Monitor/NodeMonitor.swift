@@ -1,6 +1,8 @@
 import Base
-import Broker
 import EventLoops
+import NodeAPI
+import NodeServices
+import NodeSetup
 import Policy
 
 /// Keeps a node's journals: an hour of samples, its alerts, options, certificates and log lines. It

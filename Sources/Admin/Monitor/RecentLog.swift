@@ -1,5 +1,4 @@
 import Base
-import Broker
 import Policy
 
 /// The last lines of the process log. Shared by all threads, and bounded by `MonitorLimits`.

@@ -1,4 +1,6 @@
-import Broker
+import JSONCoding
+import NodeServices
+import NodeSetup
 import Policy
 
 /// The options of a node's listeners, logins and webhooks that are in force. A reload changes only
@@ -15,8 +17,8 @@ struct RunningOptions: Sendable {
         /// How the events of a reload name the part that applies these options.
         var reloadSubject: String {
             switch self {
-            case .listeners: NodeAssembly.certificateSubject
-            case .authentication: NodeAssembly.accessSubject
+            case .listeners: ReloadSubject.certificates
+            case .authentication: ReloadSubject.access
             case .webhooks: "webhooks"
             }
         }

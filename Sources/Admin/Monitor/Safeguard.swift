@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// A protection that each node configures for itself. A node without it opens the whole cluster.

@@ -1,5 +1,6 @@
 import Base
 import Integrations
+import NodeSetup
 import Policy
 import Sinks
 

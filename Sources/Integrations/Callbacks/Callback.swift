@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// One callback URL with its queue, cache and circuit breakers, each divided by tenant. Safe to use

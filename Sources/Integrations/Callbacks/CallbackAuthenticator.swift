@@ -1,5 +1,6 @@
 import Base
 import FoundationEssentials
+import NodeSetup
 import Policy
 
 /// The method `http`: a callback decides whether a client may log in. If the callback fails, the

@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// Asks `authorisation.http.url` about each connect, publish and subscribe.

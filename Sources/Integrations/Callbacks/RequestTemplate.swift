@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// The parameters of a request to a service that was written for another broker.

@@ -1,4 +1,4 @@
-import Policy
+import NodeSetup
 
 /// Reads a callback's decision from its response, in the configured format.
 struct ResponseParser: Sendable {

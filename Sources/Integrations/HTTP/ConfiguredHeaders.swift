@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// The headers that the operator adds to requests. They may be secrets, so no error quotes them.

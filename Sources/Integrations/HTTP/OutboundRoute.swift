@@ -1,5 +1,6 @@
 import Base
 import FoundationEssentials
+import NodeSetup
 import Policy
 
 /// An `OutboundConfiguration`, validated, with the contents of its files. Errors quote neither the

@@ -1,5 +1,6 @@
 import Base
 import MQTT
+import NodeSetup
 import Policy
 
 /// Translates EMQX's `acl` into lines of a rule file. The result never lets a client publish or

@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// Reads the user, the tenant and the rules from a token's claims or a login callback's response.

@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// The keys at `authentication.jwt.jwksURL`. Safe to use from any thread.

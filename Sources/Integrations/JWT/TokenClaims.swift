@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// The claims of a token whose signature is valid.

@@ -1,5 +1,6 @@
 import Base
 import JWTKit
+import NodeSetup
 import Policy
 
 /// Reads the secret and the public keys of `authentication.jwt`.

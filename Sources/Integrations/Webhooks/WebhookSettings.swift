@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// The webhook options, validated, with the contents of the files that they name.

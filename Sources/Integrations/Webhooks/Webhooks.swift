@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// The webhooks of a node: one `WebhookEndpoint` for each URL of `webhooks.urls`.

@@ -68,7 +68,7 @@ extension RaftMessage {
         let version = try reader.number(bytes, UInt8.self)
         guard version == Self.version else { throw .unknownVersion(version) }
         let number = try reader.number(bytes, UInt8.self)
-        guard let kind = MessageKind(rawValue: number), kind.isForNetwork else {
+        guard let kind = RaftMessageKind(rawValue: number), kind.isForNetwork else {
             throw .unknownValue(number)
         }
         self.init(kind, to: .none)

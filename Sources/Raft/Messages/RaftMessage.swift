@@ -2,7 +2,7 @@
 ///
 /// The raw values up to `timeoutNow` are part of the wire format. The other kinds never leave a
 /// node.
-package enum MessageKind: UInt8, Sendable, CaseIterable {
+package enum RaftMessageKind: UInt8, Sendable, CaseIterable {
     /// A proposal that a non-leader forwards for the leader to append.
     case propose = 1
     case append = 2
@@ -52,7 +52,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 /// A Raft message within one group. It is small enough to pass by value, because rarely used fields
 /// are boxed behind one pointer.
 package struct RaftMessage: Equatable, Sendable {
-    package var kind: MessageKind
+    package var kind: RaftMessageKind
     /// True for a response that rejects the request.
     package var isRejected = false
     /// Marks a vote request for a leadership transfer. The vote may be granted even though the
@@ -75,7 +75,7 @@ package struct RaftMessage: Equatable, Sendable {
     private var attachment: Attachment = .none
 
     package init(
-        _ kind: MessageKind, to: ReplicaID, from: ReplicaID = .none, term: UInt64 = 0,
+        _ kind: RaftMessageKind, to: ReplicaID, from: ReplicaID = .none, term: UInt64 = 0,
         index: UInt64 = 0, logTerm: UInt64 = 0, entries: [RaftEntry] = []
     ) {
         self.kind = kind
@@ -138,7 +138,7 @@ extension RaftMessage {
     package var hasSnapshot: Bool { if case .snapshot = attachment { true } else { false } }
 }
 
-extension MessageKind: CustomStringConvertible {
+extension RaftMessageKind: CustomStringConvertible {
     /// The name used in log messages and test scripts.
     package var description: String {
         switch self {

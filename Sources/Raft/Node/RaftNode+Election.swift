@@ -63,7 +63,7 @@ extension RaftNode {
     }
 
     private mutating func campaign(_ reason: CampaignReason) {
-        let kind: MessageKind
+        let kind: RaftMessageKind
         let electionTerm: UInt64
         switch reason {
         case .preElection:
@@ -76,7 +76,7 @@ extension RaftNode {
         for voter in table.configuration.voters.all.ids {
             if voter == id {
                 // The replica's own vote counts once it is on disk.
-                let response = kind == .vote ? MessageKind.voteResponse : .preVoteResponse
+                let response = kind == .vote ? RaftMessageKind.voteResponse : .preVoteResponse
                 send(RaftMessage(response, to: id, term: electionTerm))
                 continue
             }
@@ -157,7 +157,7 @@ extension RaftNode {
             "\(voteLine) cast \(message.kind) for \(message.from) [logterm: \(message.logTerm), "
                 + "index: \(message.index)] at term \(term)")
         // Respond with the request's term, which for a pre-vote is not this replica's term.
-        let kind = message.kind == .vote ? MessageKind.voteResponse : .preVoteResponse
+        let kind = message.kind == .vote ? RaftMessageKind.voteResponse : .preVoteResponse
         send(RaftMessage(kind, to: message.from, term: message.term))
         if message.kind == .vote {
             electionElapsedTicks = 0
@@ -169,7 +169,7 @@ extension RaftNode {
         lines.info(
             "\(voteLine) rejected \(message.kind) from \(message.from) [logterm: "
                 + "\(message.logTerm), index: \(message.index)] at term \(term)")
-        let kind = message.kind == .vote ? MessageKind.voteResponse : .preVoteResponse
+        let kind = message.kind == .vote ? RaftMessageKind.voteResponse : .preVoteResponse
         var response = RaftMessage(kind, to: message.from, term: term)
         response.isRejected = true
         send(response)

@@ -1,4 +1,4 @@
-import Broker
+import NodeAPI
 
 /// Why an operation on a sink, a source or one of their queues has failed.
 package struct SinkError: Error, Equatable, CustomStringConvertible {

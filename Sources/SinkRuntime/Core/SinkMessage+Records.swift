@@ -1,7 +1,7 @@
 import Base
-import Broker
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 import Sinks
 

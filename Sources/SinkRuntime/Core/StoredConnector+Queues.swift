@@ -1,5 +1,5 @@
-import Broker
 import Inbox
+import NodeAPI
 import Policy
 
 /// The names of the queues of a sink or source.

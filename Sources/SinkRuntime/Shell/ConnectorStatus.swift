@@ -1,6 +1,6 @@
 import Base
-import Broker
 import Inbox
+import NodeAPI
 import Policy
 
 /// The state of a sink or source in the whole cluster, from the ranges and owners of its queues.

@@ -1,5 +1,4 @@
 import Base
-import Broker
 import EventLoops
 import Inbox
 import Policy

@@ -1,8 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import Inbox
-import KV
+import NodeAPI
 import Policy
 import Sinks
 

@@ -1,6 +1,7 @@
 import Base
-import Broker
 import EventLoops
+import NodeAPI
+import NodeServices
 import Policy
 
 /// One thread's connection to a worker of this node: requests in order, their responses, and the

@@ -1,5 +1,4 @@
 import Base
-import Broker
 import KV
 import Policy
 import Sinks

@@ -1,8 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import Inbox
-import KV
+import NodeAPI
 import Sinks
 
 /// Reads and acknowledges the entries of the queue to which a channel is attached.

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import Inbox
+import NodeAPI
 
 /// What the range of a sink's queue says about it.
 package struct QueueState: Sendable {

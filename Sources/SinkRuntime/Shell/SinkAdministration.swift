@@ -1,6 +1,6 @@
 import Base
-import Broker
 import EventLoops
+import NodeServices
 import Policy
 import Sinks
 

@@ -1,5 +1,6 @@
 import Base
-import Broker
+import NodeServices
+import NodeSetup
 import Policy
 import Sinks
 

@@ -1,9 +1,8 @@
 import Base
-import Broker
 import EventLoops
 import Inbox
-import KV
 import MQTT
+import NodeAPI
 import Policy
 import Sinks
 

@@ -1,6 +1,7 @@
 import Base
-import Broker
 import EventLoops
+import NodeServices
+import NodeSetup
 import Policy
 
 /// Runs the sinks and sources of the replicated configuration on this node.
@@ -29,7 +30,7 @@ package final class SinkService: NodeService, Sendable {
         }
     }
 
-    package func nodeStarted(_ node: NodeHandle) { started.open() }
+    package func nodeStarted() { started.open() }
 
     package func reload(_ configuration: Configuration) -> ServiceReload { .unused }
 

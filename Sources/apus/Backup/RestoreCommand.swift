@@ -1,5 +1,6 @@
 import ArgumentParser
-import Broker
+import Backups
+import Ctl
 import EventLoops
 import Glibc
 import KV

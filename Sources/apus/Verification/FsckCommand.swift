@@ -1,6 +1,7 @@
-import Admin
 import ArgumentParser
+import Ctl
 import KV
+import NodeAPI
 
 /// `apus fsck`: checks the data directory of a stopped node.
 struct FsckCommand: ParsableCommand {

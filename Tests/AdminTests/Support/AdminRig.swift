@@ -1,8 +1,8 @@
 import Admin
 import Base
-import Broker
 import EventLoops
 import MQTT
+import NodeRuntime
 import Policy
 import TestKit
 import Testing

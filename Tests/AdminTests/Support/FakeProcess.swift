@@ -1,5 +1,6 @@
 import Admin
 import Base
+import NodeSetup
 import Policy
 
 /// Stands in for `apus serve`: records the audit events and keeps the log levels.

@@ -1,4 +1,4 @@
-import Admin
+import JSONCoding
 
 /// Validates values against the subset of JSON Schema that the OpenAPI document uses. An unknown
 /// keyword is reported as an error in the document, because nothing would check it.

@@ -1,6 +1,7 @@
 import Base
 import Broker
 import MQTT
+import NodeSetup
 import Policy
 import Simulation
 import Testing

@@ -3,6 +3,7 @@ import Broker
 import EventLoops
 import Inbox
 import MQTT
+import NodeAPI
 import Simulation
 import Testing
 

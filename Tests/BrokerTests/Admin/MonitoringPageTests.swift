@@ -1,5 +1,5 @@
-import Broker
 import Foundation
+import NodeAPI
 import Policy
 import SinkRuntime
 import Testing

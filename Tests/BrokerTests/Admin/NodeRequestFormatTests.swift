@@ -1,7 +1,7 @@
 import Base
-import Broker
 import KV
 import MQTT
+import NodeAPI
 import Policy
 import TestKit
 import Testing

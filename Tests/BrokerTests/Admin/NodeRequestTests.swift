@@ -1,9 +1,9 @@
 import Base
-import Broker
 import Dist
 import Inbox
 import KV
 import MQTT
+import NodeAPI
 import Policy
 import Simulation
 import TestKit

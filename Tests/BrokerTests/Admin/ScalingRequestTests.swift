@@ -1,6 +1,7 @@
 import Base
-import Broker
 import KV
+import NodeAPI
+import RangeModel
 import Simulation
 import Testing
 

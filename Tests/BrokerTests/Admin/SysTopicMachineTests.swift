@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 import Testing
 
 @Suite("Values of the $SYS topics")

@@ -1,7 +1,7 @@
 import Base
 import Broker
 import MQTT
-import Policy
+import NodeAPI
 import Simulation
 import Testing
 

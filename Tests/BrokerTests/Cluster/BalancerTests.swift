@@ -1,8 +1,8 @@
 import Base
-import Broker
 import KV
 import MQTT
 import Policy
+import RangeModel
 import Simulation
 import Testing
 

@@ -30,7 +30,7 @@ struct BrokenLinkTests {
             #expect(rig.settle(clients + others, 100_000) { rig.now >= end })
         }
 
-        func worker(_ node: Int) -> Worker<RigPort> { rig.rigWorkers[node].worker }
+        func worker(_ node: Int) -> Worker { rig.rigWorkers[node].worker }
 
         var connected: [Int] { clients.indices.filter { clients[$0].isConnected } }
 

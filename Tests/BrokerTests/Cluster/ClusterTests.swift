@@ -3,6 +3,7 @@ import Inbox
 import KV
 import MQTT
 import Policy
+import RangeModel
 import Simulation
 import TestKit
 import Testing

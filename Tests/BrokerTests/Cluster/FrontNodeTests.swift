@@ -2,6 +2,7 @@ import Base
 import Broker
 import KV
 import MQTT
+import NodeAPI
 import Policy
 import Simulation
 import Testing
@@ -114,7 +115,7 @@ struct FrontNodeTests {
             var (member, peer) = (NodeRegistry.Node(), PeerDirectory.Node())
             (member.isOver, member.role) = (false, number > 3 ? .front : .store)
             (peer.isAlive, peer.isDiskFull) = (number <= 3, number == 1)
-            peer.storage = NodeLoad.Storage(budget: 9_000, free: number * 1_000)
+            peer.storage = PeerDirectory.Storage(budget: 9_000, free: number * 1_000)
             registry.restore(NodeID(UInt64(number)), member)
             directory[NodeID(UInt64(number))] = peer
         }

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import KV
+import NodeAPI
 import Testing
 
 struct PeerDirectoryTests {

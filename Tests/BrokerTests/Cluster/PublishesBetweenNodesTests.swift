@@ -1,8 +1,7 @@
 import Base
 import Broker
-import KV
 import MQTT
-import Policy
+import RangeModel
 import Simulation
 import TestKit
 import Testing

@@ -1,8 +1,6 @@
 import Base
-import Broker
-import KV
 import MQTT
-import Policy
+import RangeModel
 import Simulation
 import Testing
 

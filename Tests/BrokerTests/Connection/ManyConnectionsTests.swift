@@ -2,6 +2,7 @@ import Base
 import Broker
 import KV
 import MQTT
+import RangeModel
 import Simulation
 import Testing
 

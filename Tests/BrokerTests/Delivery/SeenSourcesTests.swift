@@ -1,6 +1,6 @@
 import Broker
 import Inbox
-import KV
+import RangeModel
 import Testing
 
 struct SeenSourcesTests {

@@ -9,7 +9,7 @@ import Testing
 struct StoredFanOutTests {
     private let rig: SettingRig
     private let readers: [RigClient]
-    private var worker: Worker<RigPort> { rig.rig.rigWorkers[0].worker }
+    private var worker: Worker { rig.rig.rigWorkers[0].worker }
 
     init() throws {
         let rig = try SettingRig(workers: 1) {

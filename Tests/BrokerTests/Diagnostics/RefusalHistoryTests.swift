@@ -1,5 +1,6 @@
 import Base
 import Broker
+import NodeAPI
 import Policy
 import Testing
 

@@ -1,5 +1,7 @@
 import Base
-import Broker
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 import TestKit
 import Testing

@@ -1,6 +1,9 @@
 import Base
 import Broker
 import EventLoops
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import Policy
 import TestKit
 import Testing

@@ -1,7 +1,5 @@
-import Broker
-import KV
 import MQTT
-import Policy
+import NodeAPI
 import Simulation
 import Testing
 

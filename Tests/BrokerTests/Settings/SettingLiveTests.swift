@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeSetup
 import Policy
 import Simulation
 import TestKit

@@ -1,7 +1,7 @@
 import Base
 import Broker
 import MQTT
-import Policy
+import NodeSetup
 import Simulation
 import Testing
 

@@ -1,8 +1,8 @@
 import Base
-import Broker
 import Foundation
 import MQTT
-import Policy
+import NodeAPI
+import NodeServices
 import TestKit
 import Testing
 

@@ -1,9 +1,11 @@
 import Base
-import Broker
 import Foundation
 import KV
 import MQTT
-import Policy
+import NodeAPI
+import NodeRuntime
+import NodeServices
+import NodeSetup
 import TestKit
 import Testing
 

@@ -1,9 +1,9 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
-import KV
 import MQTT
+import NodeRuntime
+import NodeSetup
 import Policy
 import TestKit
 import Testing

@@ -1,6 +1,6 @@
 import Base
-import Broker
-import Policy
+import NodeRuntime
+import NodeSetup
 import Testing
 
 @Suite("The address that a node advertises")

@@ -1,8 +1,9 @@
 import Base
-import Broker
 import EventLoops
 import Glibc
 import MQTT
+import NodeRuntime
+import NodeServices
 import Policy
 import TestKit
 import Testing

@@ -1,8 +1,7 @@
 import Base
-import Broker
 import EventLoops
 import MQTT
-import Policy
+import NodeRuntime
 import TestKit
 import Testing
 

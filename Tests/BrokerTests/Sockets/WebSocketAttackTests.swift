@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeRuntime
 import TestKit
 import Testing
 import WebSocket

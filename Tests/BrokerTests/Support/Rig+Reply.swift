@@ -1,4 +1,4 @@
-import KV
+import RangeModel
 import Simulation
 
 extension Rig {

@@ -1,10 +1,10 @@
 import Base
-import Broker
 import CLinux
 import EventLoops
 import Foundation
-import KV
 import MQTT
+import NodeRuntime
+import NodeSetup
 import Policy
 import TestKit
 import WebSocket

@@ -126,7 +126,7 @@ struct ElectionRules {
 
     @Test("a candidate becomes a follower when it hears from the leader of its term")
     func candidateFollows() {
-        for kind in [MessageKind.append, .heartbeat] {
+        for kind in [RaftMessageKind.append, .heartbeat] {
             let one = PaperReplica()
             one.node.campaign()
             one.node.receive(message(kind, 2, 1, term: 2, at: (1, 2)))

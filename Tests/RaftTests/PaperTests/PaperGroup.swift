@@ -50,12 +50,12 @@ final class PaperGroup {
     func terms(_ number: Int) -> [UInt64] { log(number).map(\.term) }
 
     /// The in-flight messages of one kind.
-    func sent(_ kind: MessageKind) -> [RaftMessage] { script.messages.filter { $0.kind == kind } }
+    func sent(_ kind: RaftMessageKind) -> [RaftMessage] { script.messages.filter { $0.kind == kind } }
 }
 
 /// A message between two replicas.
 func message(
-    _ kind: MessageKind, _ from: UInt64, _ to: UInt64, term: UInt64,
+    _ kind: RaftMessageKind, _ from: UInt64, _ to: UInt64, term: UInt64,
     at last: (term: UInt64, index: UInt64) = (0, 0), entries: [RaftEntry] = [], commit: UInt64 = 0
 ) -> RaftMessage {
     var message = RaftMessage(

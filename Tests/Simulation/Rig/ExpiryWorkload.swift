@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// A workload of expiring messages, with a persistent session that stays offline for longer than
 /// their expiry interval. Checks that no expired message is delivered, either from the session's

@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// A persistent session that subscribes to one new topic after another. After each SUBACK, a
 /// message is published on every node, and no response may be "no matching subscribers".

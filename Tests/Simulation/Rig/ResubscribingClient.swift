@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// A persistent session whose subscriptions are added and removed, by its client and by admin
 /// requests.

@@ -1,7 +1,9 @@
 import Base
 import Broker
 import KV
+import NodeRuntime
 import Policy
+import RangeModel
 import RangeSimulation
 
 /// Runs the workers of one or more nodes on a single thread. Time, the order of turns and the order
@@ -756,7 +758,7 @@ package final class Rig {
 
 /// One worker of a rig, with its simulated port.
 package final class RigWorker {
-    package let worker: Worker<RigPort>
+    package let worker: Worker
     package let port: RigPort
     /// The port to the node's state store, if the node has a disk.
     let storePort: SimulatedStateStorePort?
@@ -765,7 +767,7 @@ package final class RigWorker {
     /// The number of the port's admin responses that the digest covers.
     fileprivate var observedResponseCount = 0
 
-    init(worker: Worker<RigPort>, port: RigPort, storePort: SimulatedStateStorePort? = nil) {
+    init(worker: Worker, port: RigPort, storePort: SimulatedStateStorePort? = nil) {
         self.worker = worker
         self.port = port
         self.storePort = storePort

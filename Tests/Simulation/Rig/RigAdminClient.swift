@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 
 /// The admin client of a rig. It passes requests directly to a worker and reads the responses from
 /// that worker's port.

@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 import RangeSimulation
 
 /// The durable state of a rig's node: its log, its state store and its epoch.

@@ -2,6 +2,7 @@ import Base
 import Broker
 import KV
 import Policy
+import RangeModel
 
 /// The size and the fault settings of a `Rig`.
 package struct RigOptions: Sendable {

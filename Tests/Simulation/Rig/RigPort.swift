@@ -1,6 +1,7 @@
 import Base
 import Broker
 import KV
+import NodeAPI
 import Policy
 
 /// The I/O of one simulated worker. Connections are byte arrays, and the default authenticator

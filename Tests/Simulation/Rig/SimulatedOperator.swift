@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// Simulates an operator. During faults it sends admin requests that query nodes, publish messages,
 /// change users and disconnect clients.

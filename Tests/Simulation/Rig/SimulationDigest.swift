@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 import Policy
 
 /// A running hash of everything that can be observed in a simulated run, in the order of its steps.

@@ -1,9 +1,8 @@
 import Base
-import Broker
 import Inbox
-import KV
 import MQTT
 import Policy
+import RangeModel
 import RangeSimulation
 import Retain
 

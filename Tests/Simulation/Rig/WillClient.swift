@@ -1,8 +1,7 @@
 import Base
-import Broker
-import KV
 import MQTT
-import Policy
+import NodeAPI
+import RangeModel
 
 /// A client with a will, whose connections close in every possible way. Checks that each will is
 /// published once or never, as required, and that the session lasts for its expiry interval.

@@ -1,7 +1,9 @@
+import Backups
 import Base
-import Broker
 import KV
 import NIOCore
+import NodeAPI
+import NodeServices
 
 /// Exports the rows of one range at a time, from whichever node leads it. `apus ctl backup create`
 /// writes a backup from the exports of all ranges.

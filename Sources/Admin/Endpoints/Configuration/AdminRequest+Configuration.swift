@@ -1,5 +1,4 @@
 import Base
-import Broker
 import FoundationEssentials
 import HTTPTypes
 import Policy

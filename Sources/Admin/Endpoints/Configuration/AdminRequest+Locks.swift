@@ -1,5 +1,4 @@
 import Base
-import Broker
 import HTTPTypes
 import Policy
 

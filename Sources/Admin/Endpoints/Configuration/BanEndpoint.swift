@@ -1,4 +1,5 @@
 import Base
+import JSONCoding
 import Policy
 
 /// Endpoints for the stored bans. A ban is identified by its target and its tenant.

@@ -1,5 +1,6 @@
 import Base
 import HTTPTypes
+import NodeAPI
 import Policy
 
 /// Endpoints for the stored API keys. Only a key's digest is stored, so only the response that

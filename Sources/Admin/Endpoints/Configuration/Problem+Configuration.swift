@@ -1,4 +1,4 @@
-import Broker
+import NodeAPI
 import Policy
 
 /// Errors of the endpoints of the replicated configuration.

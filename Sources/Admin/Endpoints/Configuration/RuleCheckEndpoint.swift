@@ -1,4 +1,5 @@
 import Base
+import JSONCoding
 import Policy
 
 /// The endpoint that checks a draft of a rule set, and tries a client and a topic against it.

@@ -1,4 +1,5 @@
 import Base
+import JSONCoding
 import MQTT
 import Policy
 

@@ -1,3 +1,4 @@
+import JSONCoding
 import Policy
 
 /// The endpoint that describes the tenant settings, for forms.

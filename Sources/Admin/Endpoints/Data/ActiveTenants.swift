@@ -1,5 +1,4 @@
 import Base
-import Broker
 import Policy
 
 /// The tenants that have a connection, a persistent session or a retained message on any node.

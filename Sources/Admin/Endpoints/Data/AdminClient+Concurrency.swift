@@ -1,6 +1,7 @@
 import Base
-import Broker
 import NIOCore
+import NodeAPI
+import NodeServices
 
 /// Runs the many requests of one search or bulk change.
 extension AdminClient {

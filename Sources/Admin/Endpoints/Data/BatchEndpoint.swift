@@ -1,9 +1,9 @@
 import Base
-import Broker
 import HTTPTypes
 import MQTT
 import NIOCore
-import Policy
+import NodeAPI
+import NodeServices
 
 /// Endpoints that publish many messages, and that publish with an idempotency key.
 enum BatchEndpoint {

@@ -1,7 +1,6 @@
 import Base
-import Broker
 import NIOCore
-import Policy
+import NodeAPI
 
 /// Endpoints that disconnect many clients, or expire a tenant's sessions or retained messages.
 ///

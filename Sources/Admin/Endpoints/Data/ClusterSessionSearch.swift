@@ -1,6 +1,6 @@
 import Base
-import Broker
 import NIOCore
+import NodeAPI
 import Policy
 
 /// Runs a `SessionSearch` in all tenants, in the order of their names. It visits only the nodes and

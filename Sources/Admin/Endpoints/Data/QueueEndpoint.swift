@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeAPI
 
 /// Endpoints that list shared groups and show the messages in a queue.
 enum QueueEndpoint {

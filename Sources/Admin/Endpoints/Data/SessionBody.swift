@@ -1,6 +1,7 @@
 import Base
-import Broker
+import JSONCoding
 import MQTT
+import NodeAPI
 import Policy
 
 /// A session in a response.

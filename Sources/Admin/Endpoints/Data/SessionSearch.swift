@@ -1,6 +1,5 @@
 import Base
-import Broker
-import Policy
+import NodeAPI
 
 /// Finds the sessions of a tenant in the whole cluster, one page at a time.
 ///

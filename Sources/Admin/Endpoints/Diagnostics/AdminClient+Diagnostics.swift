@@ -1,6 +1,6 @@
 import Base
-import Broker
 import NIOCore
+import NodeAPI
 
 /// Sends a `DiagnosticRequest` to many workers.
 extension AdminClient {

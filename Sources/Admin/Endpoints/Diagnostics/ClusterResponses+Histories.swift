@@ -1,5 +1,6 @@
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
 import Policy
 
 /// Drops and refused connections in a response. Nothing that looks like a credential is shown.

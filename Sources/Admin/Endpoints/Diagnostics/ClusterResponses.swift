@@ -1,5 +1,6 @@
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
 import Policy
 
 /// The responses of the cluster's workers to one request, and the nodes whose part is missing.

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import Policy
+import NodeAPI
 
 /// What `why` says about a client that is not connected: its bans and its last refused CONNECT.
 struct ConnectDiagnosis {

@@ -1,8 +1,8 @@
 import Base
-import Broker
 import MQTT
 import NIOCore
-import Policy
+import NodeAPI
+import NodeServices
 
 /// Follows an imagined message from its publisher to one receiver, and collects the findings.
 struct DeliveryPrediction {

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import Policy
+import NodeAPI
 
 /// Endpoints that list the clients which have recently lost messages or were refused.
 enum HistoryEndpoint {

@@ -1,7 +1,6 @@
 import Base
-import Broker
 import MQTT
-import Policy
+import NodeAPI
 
 /// Compares a session's subscriptions with a topic, for `why`.
 struct SubscriptionMatch {

@@ -1,5 +1,5 @@
 import Base
-import Broker
+import NodeAPI
 import Policy
 
 /// Endpoints that start, read and stop a trace. The workers hold all its state, so each request may

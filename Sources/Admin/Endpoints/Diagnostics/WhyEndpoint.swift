@@ -1,5 +1,6 @@
 import Base
-import Broker
+import JSONCoding
+import NodeAPI
 import Policy
 
 /// The endpoint that explains whether a client can connect or would receive a message, and what was

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeAPI
 import Policy
 import SinkRuntime
 

@@ -1,5 +1,5 @@
 import Base
-import Policy
+import JSONCoding
 import SinkRuntime
 
 extension ConnectorStatus {

@@ -1,7 +1,7 @@
 import Base
-import Broker
+import JSONCoding
 import MQTT
-import Policy
+import NodeAPI
 import SinkRuntime
 import Sinks
 

@@ -1,6 +1,6 @@
 import Base
-import Broker
 import HTTPTypes
+import JSONCoding
 import Policy
 import SinkRuntime
 import Sinks

@@ -1,7 +1,8 @@
 import Base
-import Broker
 import KV
 import NIOCore
+import NodeAPI
+import NodeServices
 
 /// Endpoints that start the verification of a range and show its result.
 enum VerificationEndpoint {

@@ -4,7 +4,7 @@ import Dist
 import Inbox
 import KV
 import MQTT
-import Policy
+import RangeModel
 import Retain
 
 /// The broker logic of one event loop: its connections and sessions, its cached routes, the range
@@ -27,10 +27,10 @@ import Retain
 ///
 /// Confined to one loop, or to the simulator. Bounded by `WorkerLimits`, by the tenants' settings
 /// and by the limits of its components.
-package final class Worker<Port: WorkerPort> {
+package final class Worker {
     /// The shell owns this worker and outlives it. The message path uses `withPort`, which avoids
     /// reference counting.
-    private let shell: Unmanaged<Port>
+    private let shell: UnownedPort
     let options: WorkerOptions
     let hash: TableHash
     var random: SeededRandom
@@ -41,7 +41,7 @@ package final class Worker<Port: WorkerPort> {
     var clock: TurnClock
     var sessions: LocalSessionTable
     var input: InputScheduler
-    var output: OutputWriter<Port>
+    var output: OutputWriter
     var tenants: TenantRegistry
     package var events: EventReporter
     var operations = PendingOperations()
@@ -63,7 +63,7 @@ package final class Worker<Port: WorkerPort> {
     var draining = DrainController()
     var authorizations: AuthorizationTracker
     var sweep = SettingsSweep()
-    let admin = AdminHandler<Port>()
+    let admin = AdminHandler()
 
     // Connections.
     var largePackets: LargePacketGate
@@ -132,8 +132,8 @@ package final class Worker<Port: WorkerPort> {
     var replays = ReplayTable()
     var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)
 
-    package init(port: Port, options: WorkerOptions, parts: WorkerParts) {
-        shell = .passUnretained(port)
+    package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
+        shell = UnownedPort(port)
         self.options = options
         hash = TableHash(seed: options.seed)
         var random = SeededRandom(seed: options.seed ^ 0x5EED)
@@ -167,7 +167,7 @@ package final class Worker<Port: WorkerPort> {
 
     // MARK: Shorthands
 
-    var port: Port { shell.takeUnretainedValue() }
+    var port: any WorkerPort { shell.use { $0 } }
     package var address: WorkerAddress { options.address }
     var epoch: LivenessEpoch { options.epoch }
     package var now: Instant { clock.now }
@@ -175,10 +175,15 @@ package final class Worker<Port: WorkerPort> {
     var messageTime: WallTime { clock.messageTime }
     package var limits: NodeLimits { overload.limits }
     var nodeLoad: NodeLoad { options.load }
+    package var waitsForMailRoom: Bool { input.mail.waitsForLoop }
+    package var isStarting: Bool {
+        get { draining.isStarting }
+        set { draining.isStarting = newValue }
+    }
 
     @inline(__always)
-    func withPort<Result>(_ body: (Port) -> Result) -> Result {
-        shell._withUnsafeGuaranteedRef(body)
+    func withPort<Result>(_ body: (any WorkerPort) -> Result) -> Result {
+        shell.use(body)
     }
 
     // MARK: Turn

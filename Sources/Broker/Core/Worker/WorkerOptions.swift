@@ -1,5 +1,6 @@
 import Base
 import KV
+import NodeAPI
 import Policy
 
 /// The configuration that stays constant for a worker's lifetime.

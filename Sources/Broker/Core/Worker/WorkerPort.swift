@@ -1,5 +1,6 @@
 import Base
 import KV
+import NodeAPI
 import Policy
 
 /// Identifies a connection in Core. The shell assigns the key at accept. It includes the

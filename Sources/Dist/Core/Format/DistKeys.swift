@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// The keys of the dist store.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// Removes entries from queues.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// Attaches connections to sessions and detaches them.
 extension InboxMachine {

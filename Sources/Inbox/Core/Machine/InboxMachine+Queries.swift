@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// Serves admin API queries from memory.
 extension InboxMachine {

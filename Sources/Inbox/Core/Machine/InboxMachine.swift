@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// The state machine of one inbox range: persistent sessions with their queues, outboxes, wills and
 /// owners.

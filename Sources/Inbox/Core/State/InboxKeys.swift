@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeModel
 
 /// The keys of an inbox range (Docs/Internals/FORMATS.md).
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Writes rows that arrive in any order to the state store of a node that is not running.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// What balancers tell each other (`loadUpdate`, `loadRelay`). Layout: Docs/Internals/FORMATS.md,
 /// balancer.

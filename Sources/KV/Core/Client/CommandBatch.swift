@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Commands for one range that are sent together under one lane number.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The outcome of a command or query.
 package enum CompletionStatus: UInt8, Sendable, CaseIterable {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The sender's side of the unlogged messages from one worker to one range.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A query that has no response yet.
 struct OpenQuery {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 extension RangeClient {
     /// The bytes of the pending batches that contain a command larger than a whole batch. Ranges

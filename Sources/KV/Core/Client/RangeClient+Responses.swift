@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Handles responses and rejections: completes commands and queries, or schedules their retry.
 extension RangeClient {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Routing: finds the range for a key, and replaces a lane when its range is split.
 extension RangeClient {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Unlogged messages to the inbox ranges, from `ClusterVersion.isolation` on; see `StreamTable`.
 extension RangeClient {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Passes consensus frames around broken links (`relayed`).
 ///

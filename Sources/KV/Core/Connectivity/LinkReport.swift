@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// What a node tells the others about its links and replicas. From `ClusterVersion.isolation` on,
 /// reports follow the fields of a node heartbeat.

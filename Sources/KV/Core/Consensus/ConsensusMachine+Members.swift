@@ -1,5 +1,6 @@
 import Base
 import Raft
+import RangeModel
 
 /// Group membership: configuration changes requested by the leader's home worker, and removed
 /// replicas.

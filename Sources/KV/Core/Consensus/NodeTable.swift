@@ -1,5 +1,6 @@
 import Base
 import Raft
+import RangeModel
 
 /// The peers that share Raft groups with this node, and when each was last heard from.
 ///

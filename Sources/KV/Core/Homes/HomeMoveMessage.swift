@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// One step in moving a replica to another worker of its node (`homeMove`). `RangeHost+HomeMoves`
 /// shows the sequence.

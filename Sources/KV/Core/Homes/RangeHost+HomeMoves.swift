@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Moves a replica to another worker of the same node, by way of the state store.
 ///

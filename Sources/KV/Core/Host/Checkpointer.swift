@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A machine's read that is waiting for values from the state store.
 struct OpenRead {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Seeded fault injection for a range host, for tests and the simulator.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The items that have arrived for one replica, in order, until a turn processes them.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The progress of an owner resync: which workers have announced their connections to a new leader.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Decides when and how the ranges that a host leads are reconfigured to match `Placement`, and
 /// when they are reported to nodes without a replica.

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The input of a host. Each frame is added to its range's queue or rejected immediately. Nothing
 /// is applied here.

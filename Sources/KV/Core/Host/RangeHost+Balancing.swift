@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Measures load and exchanges it with other loops. `RangeHost+BalancerDecisions` acts on it.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The leader's side of cache leases. They let a worker on a node without a replica of the routes
 /// cache the responses to its route queries.

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Replaces or removes whole replicas, one at a time.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Splits and fences. Both are proposed like any command and applied from the log.
 ///

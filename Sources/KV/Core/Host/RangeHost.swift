@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Hosts the replicas homed on one worker. It accepts proposals and queries, applies committed
 /// entries and sends the resulting messages.

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// One range on its home worker: the machine, its lanes and its pending work.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The interface from a host to its node's state store, which holds the applied state on disk.
 ///

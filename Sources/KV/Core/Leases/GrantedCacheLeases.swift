@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The cache leases that the leader of a `dist` range has granted; see `RangeHost+CacheLeases`.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The cache leases of a worker whose node has no replica of the routes; see
 /// `RangeHost+CacheLeases`.

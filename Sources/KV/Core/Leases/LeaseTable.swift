@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A replica's read lease: its permission to serve queries even if it is not the leader.
 ///

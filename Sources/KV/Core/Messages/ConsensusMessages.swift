@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// From a replica's home worker to the cluster loop: an entry to propose.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The number of a message in a `MessageStream`:
 /// ```

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A leader's report to the first worker of other nodes, about a range that not every node
 /// replicates (`rangeReport`).

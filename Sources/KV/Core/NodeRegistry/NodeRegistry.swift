@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The node registry: each node's address, membership status and current epoch.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A command of the `system` range that changes cluster membership or settings.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The part of the `system` range's state machine that holds cluster membership and node liveness.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// For how long each node has been dead or in service, as one host has observed it.
 ///

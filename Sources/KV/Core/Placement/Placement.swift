@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Computes which nodes should replicate the ranges of a store, from their current members.
 ///

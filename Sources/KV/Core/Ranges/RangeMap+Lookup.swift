@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 extension RangeMap {
     /// This map's descriptor of a range that the caller has another descriptor of. A split keeps

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Maps keys to ranges: the descriptors of every store, sorted by start key and never overlapping.
 ///

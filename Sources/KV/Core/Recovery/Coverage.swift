@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The replicas that the workers host, and therefore which keys have survived. The consensus
 /// machine itself knows no key bounds.

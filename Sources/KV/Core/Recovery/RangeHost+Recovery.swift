@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The home workers' part in a recovery: see `ConsensusMachine+Recovery`.
 extension RangeHost {

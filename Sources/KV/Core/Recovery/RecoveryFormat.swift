@@ -1,5 +1,6 @@
 import Base
 import Raft
+import RangeModel
 
 /// Layout: Docs/Internals/FORMATS.md, recovery.
 extension RecoveryMessage {

@@ -1,5 +1,6 @@
 import Base
 import Raft
+import RangeModel
 
 /// The messages of a recovery (`MessageKind.recovery`). Layout: Docs/Internals/FORMATS.md,
 /// recovery.

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// One part of a snapshot. A snapshot is a range's applied state as a single byte stream.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Manages the snapshots that a node sends and receives, on top of its state store.
 ///

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// The splits and transfers that a host has accepted, and the outcomes that wait to be collected.
 ///

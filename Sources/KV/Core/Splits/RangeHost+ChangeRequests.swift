@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Requests to split a range or to transfer its leadership.
 ///

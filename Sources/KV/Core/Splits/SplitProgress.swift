@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// A step of a split on one worker.
 package enum SplitStep: CaseIterable, Sendable {

@@ -1,4 +1,5 @@
 import Base
+import RangeModel
 
 /// Identifies one verification among those of a leader's worker: node epoch u64, number u64.
 package struct VerificationID: Equatable, Sendable {

@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import RangeModel
 
 /// A result that the snapshot thread sends to the cluster loop.
 enum SnapshotResponse: Sendable {

@@ -1,6 +1,7 @@
 import Base
 import Cluster
 import EventLoops
+import RangeModel
 
 /// Where a node keeps its data, and how its disks are used.
 package struct NodeStoreOptions: Sendable {

@@ -1,5 +1,6 @@
 import Base
 import CRocksDB
+import RangeModel
 
 /// Applied state on disk: one RocksDB of one column family, without a write-ahead log.
 ///

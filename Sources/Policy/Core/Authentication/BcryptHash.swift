@@ -8,7 +8,7 @@ import CCrypt
 /// ```
 package struct BcryptHash: Equatable, Sendable {
     /// Each step doubles the time. The highest cost takes seconds.
-    static let costs = 4...16
+    package static let costs = 4...16
     /// bcrypt ignores the rest of a longer password.
     private static let passwordBytesMax = 72
     private static let textBytes = 60
@@ -20,7 +20,7 @@ package struct BcryptHash: Equatable, Sendable {
     package let cost: Int
 
     /// Whether the text begins like a bcrypt hash.
-    static func hasPrefix(_ text: String) -> Bool {
+    package static func hasPrefix(_ text: String) -> Bool {
         ["$2a$", "$2b$", "$2y$"].contains { text.utf8.starts(with: $0.utf8) }
     }
 

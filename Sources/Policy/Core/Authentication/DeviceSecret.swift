@@ -21,7 +21,7 @@ package struct DeviceSecret: Sendable {
     }
 
     /// Takes a password that the operator declares to be random. Returns nil if it is too short.
-    init?(existing text: String) {
+    package init?(existing text: String) {
         guard text.utf8.count >= Self.bytesMin else { return nil }
         self.text = text
     }

@@ -11,7 +11,7 @@ package struct PasswordTable: Equatable, Sendable {
     package private(set) var entries: [ExactName: PasswordEntry] = [:]
     package private(set) var warnings = FileWarnings()
     /// The tenants that the login names begin with.
-    private(set) var tenants: Set<TenantName> = []
+    package private(set) var tenants: Set<TenantName> = []
     /// The entries in file order, for `decoy`.
     private var ordered: [PasswordEntry] = []
 
@@ -49,11 +49,6 @@ package struct PasswordTable: Equatable, Sendable {
         }
     }
 
-    /// The warnings for a node with these options. Beside stored users, an empty file is normal.
-    func warnings(with options: Configuration.Authentication) -> FileWarnings {
-        entries.isEmpty && options.order.contains(.store) ? FileWarnings() : warnings
-    }
-
     /// Error messages never repeat the text after the colon, which may be a password. Without a
     /// hash after it, the colon may itself be part of a password.
     private static func parse(
@@ -78,7 +73,7 @@ package struct PasswordTable: Equatable, Sendable {
     }
 
     /// Returns a table of the users that are in both tables, with their entries from `other`.
-    func restricted(toUsersOf other: PasswordTable) -> PasswordTable {
+    package func restricted(toUsersOf other: PasswordTable) -> PasswordTable {
         var table = self
         table.entries = other.entries.filter { entries[$0.key] != nil }
         return table

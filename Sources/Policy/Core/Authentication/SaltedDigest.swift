@@ -9,7 +9,7 @@ package struct SaltedDigest: Equatable, Sendable {
         case sha256
         case sha512
 
-        var byteCount: Int {
+        package var byteCount: Int {
             switch self {
             case .sha1: 20
             case .sha256: 32
@@ -24,14 +24,14 @@ package struct SaltedDigest: Equatable, Sendable {
         case suffix
     }
 
-    static let saltBytesMax = 128
+    package static let saltBytesMax = 128
 
     let function: Function
     let position: SaltPosition
     let salt: [UInt8]
     let hash: [UInt8]
 
-    init?(_ function: Function, _ position: SaltPosition, salt: [UInt8], hash: [UInt8]) {
+    package init?(_ function: Function, _ position: SaltPosition, salt: [UInt8], hash: [UInt8]) {
         guard salt.count <= Self.saltBytesMax, hash.count == function.byteCount else { return nil }
         self.function = function
         self.position = position

@@ -12,7 +12,7 @@ package struct TenantMap: Equatable, Sendable {
     package var isEmpty: Bool { tenants.isEmpty }
 
     /// The entries as `VALUE=TENANT`, sorted by value.
-    var items: [String] { tenants.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" } }
+    package var items: [String] { tenants.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" } }
 
     func tenant(for value: ExactName) -> TenantName? {
         isEmpty ? TenantName(value.text) : tenants[value]
@@ -31,7 +31,7 @@ package struct TenantMap: Equatable, Sendable {
     }
 
     /// Replaces all entries. Returns an error message if an item is invalid.
-    mutating func replace(items: [String]) -> String? {
+    package mutating func replace(items: [String]) -> String? {
         tenants = [:]
         for item in items.map(\.unicodeScalars) {
             guard let equals = item.lastIndex(of: "=") else {

@@ -23,7 +23,7 @@ package struct TenantRule: Equatable, Sendable {
     package init() {}
 
     /// False if `refusal(of:)` accepts every login.
-    var canRefuse: Bool { fromCertificate != .none || isRequired || checksPrefix }
+    package var canRefuse: Bool { fromCertificate != .none || isRequired || checksPrefix }
 
     /// Returns the tenant and user that a client claims with `username`. The login must also pass
     /// `refusal(of:)`.
@@ -45,7 +45,7 @@ package struct TenantRule: Equatable, Sendable {
     }
 
     /// Returns why an authenticated client must not have the tenant that `principal` gave it.
-    func refusal(
+    package func refusal(
         of principal: Principal, _ request: AuthenticationRequest
     ) -> AuthenticationRefusal? {
         // The tenant of a grant has been checked already.
@@ -69,7 +69,7 @@ package struct TenantRule: Equatable, Sendable {
     }
 
     /// The tenant for a value of a certificate, a token or a callback; nil if it is refused.
-    func tenant(for value: ExactName) -> TenantName? { map.tenant(for: value) ?? fallback }
+    package func tenant(for value: ExactName) -> TenantName? { map.tenant(for: value) ?? fallback }
 
     /// A tenant, with the value that `tenant(for:)` turned into it, if any.
     typealias Choice = (tenant: TenantName, value: ExactName?)

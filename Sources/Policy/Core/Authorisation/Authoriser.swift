@@ -21,7 +21,7 @@ public struct ClientIdentity: Equatable, Sendable {
     /// In a call of `judge`: cancelled when the verdict is no longer awaited. Not compared by `==`.
     package var cancellation: Cancellation?
     /// Another node has accepted the login, with its own files and options. Not compared by `==`.
-    var isFromOtherNode = false
+    package var isFromOtherNode = false
 
     public init(_ principal: Principal, clientID: String, peerAddress: String) {
         self.init(principal, clientID: clientID, address: IPAddress(peerAddress: peerAddress))

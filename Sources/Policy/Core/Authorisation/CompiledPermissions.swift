@@ -62,7 +62,7 @@ public final class CompiledPermissions: Sendable {
     }
 
     /// Allows what both `outer` and the rules of a grant allow. Nil allows everything.
-    convenience init(
+    package convenience init(
         _ grant: AccessTable?, of client: ClientIdentity, within outer: CompiledPermissions?,
         needsCallback: Bool
     ) {

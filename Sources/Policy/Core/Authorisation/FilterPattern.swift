@@ -148,9 +148,9 @@ package struct FilterPattern: Equatable, Sendable {
 ///
 /// Points into the caller's memory, so it is valid for one call and must never be stored.
 package struct AccessIdentity: ~Copyable {
-    let client: UnsafeRawBufferPointer
-    let user: UnsafeRawBufferPointer
-    let tenant: UnsafeRawBufferPointer
+    package let client: UnsafeRawBufferPointer
+    package let user: UnsafeRawBufferPointer
+    package let tenant: UnsafeRawBufferPointer
     /// Bit n is set if the name for mark n can safely be substituted into a filter.
     let safe: UInt8
 

@@ -37,7 +37,7 @@ package struct BanTable: Equatable, Sendable {
     mutating func banNetwork(_ network: IPNetwork, _ ban: Ban) { networks.append((network, ban)) }
 
     /// Returns a table with the bans of both tables.
-    func merging(_ other: BanTable) -> BanTable {
+    package func merging(_ other: BanTable) -> BanTable {
         var table = self
         table.clients.merge(other.clients, uniquingKeysWith: +)
         table.users.merge(other.users, uniquingKeysWith: +)

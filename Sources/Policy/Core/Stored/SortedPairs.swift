@@ -1,4 +1,4 @@
-import KV
+import RangeModel
 
 /// A sorted map from bytes to bytes whose copies are cheap.
 ///

@@ -53,13 +53,13 @@ extension StoredConfiguration {
 
     /// A number that changes with the user's password hash; nil if there is no such user. Cheaper
     /// than decoding the record.
-    func fingerprint(of user: String, in tenant: TenantName) -> UInt64? {
+    package func fingerprint(of user: String, in tenant: TenantName) -> UInt64? {
         guard self[.user].count > 0 else { return nil }
         return self[.user][StoredKey.user(user, in: tenant).bytes].map(Self.fingerprint)
     }
 
     /// What a login needs of a user, with one search and without decoding the key.
-    func password(
+    package func password(
         of user: String, in tenant: TenantName
     ) -> (entry: PasswordEntry, fingerprint: UInt64)? {
         guard let pair = self[.user][StoredKey.user(user, in: tenant).bytes],
@@ -73,13 +73,13 @@ extension StoredConfiguration {
         pair.recordValue.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
     }
 
-    func hasUsers(in tenant: TenantName) -> Bool {
+    package func hasUsers(in tenant: TenantName) -> Bool {
         let start = StoredKey.user("", in: tenant).bytes
         return self[.user].first(from: start)?.key.starts(with: start) ?? false
     }
 
     /// The entry to verify in place of an unknown user's: see `PasswordTable.decoy`.
-    func decoy(_ number: UInt64) -> PasswordEntry? {
+    package func decoy(_ number: UInt64) -> PasswordEntry? {
         self[.user].sample(number).flatMap { Versioned<StoredUser>($0)?.record.password }
     }
 }

@@ -21,7 +21,7 @@ package struct StoredConfiguration: Sendable {
 
     /// One map for each kind. A value is `revision u64 | the record's value`.
     var maps = [SortedPairs](repeating: SortedPairs(), count: StoredKind.allCases.count)
-    var revisions = StoredRevisions()
+    package var revisions = StoredRevisions()
     /// The tenants of the last changes of `revisions.restriction`, by revision.
     var restrictions = RestrictionLog()
     /// Indexes without values: `until u64 | key` of each ban, and `digest | key` of each API key.

@@ -4,15 +4,15 @@
 /// ```
 ///   last u64 | restriction u64 | u64 for each kind
 /// ```
-struct StoredRevisions: Equatable, Sendable {
-    var last: UInt64 = 0
+package struct StoredRevisions: Equatable, Sendable {
+    package var last: UInt64 = 0
     /// The last change that may have taken access away from a connected client.
     var restriction: UInt64 = 0
     private var byKind = [UInt64](repeating: 0, count: StoredKind.allCases.count)
 
     init() {}
 
-    subscript(kind: StoredKind) -> UInt64 {
+    package subscript(kind: StoredKind) -> UInt64 {
         get { byKind[kind.index] }
         set { byKind[kind.index] = newValue }
     }

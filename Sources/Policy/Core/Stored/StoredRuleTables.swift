@@ -1,8 +1,8 @@
 /// The stored rule sets in parsed form. Building it is slow, so it never happens on an event loop.
-struct StoredRuleTables: Sendable {
+package struct StoredRuleTables: Sendable {
     /// One parsed rule set and the revision of its record.
-    struct Entry: Sendable {
-        let table: AccessTable
+    package struct Entry: Sendable {
+        package let table: AccessTable
         let revision: UInt64
     }
 
@@ -11,7 +11,7 @@ struct StoredRuleTables: Sendable {
         [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false)
 
     /// The revision of the rules that were parsed.
-    private(set) var revision: UInt64 = 0
+    package private(set) var revision: UInt64 = 0
     private var entries: [TenantName?: Entry] = [:]
 
     init() {}
@@ -32,8 +32,8 @@ struct StoredRuleTables: Sendable {
         }
     }
 
-    var isEmpty: Bool { entries.isEmpty }
+    package var isEmpty: Bool { entries.isEmpty }
 
     /// The rules of a tenant, or with nil those of the whole cluster.
-    subscript(tenant: TenantName?) -> Entry? { entries[tenant] }
+    package subscript(tenant: TenantName?) -> Entry? { entries[tenant] }
 }

@@ -36,7 +36,7 @@ public struct TenantName: Hashable, Comparable, Sendable, CustomStringConvertibl
 
     public static func < (left: TenantName, right: TenantName) -> Bool { left.text < right.text }
 
-    static func isAllowed(_ byte: UInt8) -> Bool {
+    package static func isAllowed(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
             UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "_"),

@@ -1,20 +1,25 @@
 /// Reads the rows of CSV text (RFC 4180) with any delimiter and any line ending.
 ///
 /// No error quotes the text, which may hold passwords. The caller bounds its size.
-struct CSVReader {
+package struct CSVReader {
     /// One value, without its quotes.
-    struct Cell {
-        var text = ""
-        var isQuoted = false
+    package struct Cell {
+        package var text = ""
+        package var isQuoted = false
+
+        package init(text: String = "", isQuoted: Bool = false) {
+            self.text = text
+            self.isQuoted = isQuoted
+        }
     }
 
     /// The cells of a row, and the line on which it begins.
-    struct Row {
-        let line: TextLine
-        let cells: [Cell]
+    package struct Row {
+        package let line: TextLine
+        package let cells: [Cell]
     }
 
-    static let delimiters = Array(",;\t|".utf8)
+    package static let delimiters = Array(",;\t|".utf8)
     static let columnsMax = 16_384
     private static let quote = UInt8(ascii: "\"")
 
@@ -25,14 +30,14 @@ struct CSVReader {
     private var rest: ArraySlice<UInt8> = []
 
     /// The index of each line is its number minus one.
-    init(_ lines: ArraySlice<TextFile.RawLine>, delimiter: UInt8, path: String) {
+    package init(_ lines: ArraySlice<TextFile.RawLine>, delimiter: UInt8, path: String) {
         self.lines = lines
         self.delimiter = delimiter
         self.path = path
     }
 
     /// Returns the next row that is not blank, or nil at the end.
-    mutating func next() throws(PolicyFileError) -> Row? {
+    package mutating func next() throws(PolicyFileError) -> Row? {
         while let raw = lines.popFirst() {
             let line = TextLine(path: path, number: lines.startIndex, text: "")
             rest = raw.content

@@ -8,7 +8,7 @@ package struct FileWarnings: Equatable, Sendable {
 
     package init() {}
 
-    mutating func add(_ warning: PolicyFileError) {
+    package mutating func add(_ warning: PolicyFileError) {
         if messages.count < Self.countMax {
             messages.append(warning.description)
         } else if messages.count == Self.countMax {

@@ -37,14 +37,14 @@ extension String {
     }
 
     /// The text in single quotes for an error message, truncated to 80 characters.
-    var excerpt: String {
+    package var excerpt: String {
         let start = unicodeScalars.prefix(80)
         return "'" + String(start) + (start.endIndex == unicodeScalars.endIndex ? "'" : "...'")
     }
 
     /// The parts before and after the first `separator`. Compares bytes, so a combining mark after
     /// the separator does not hide it.
-    func cut(at separator: Unicode.Scalar) -> (head: String, tail: String)? {
+    package func cut(at separator: Unicode.Scalar) -> (head: String, tail: String)? {
         guard let index = unicodeScalars.firstIndex(of: separator) else { return nil }
         return (String(unicodeScalars[..<index]), String(unicodeScalars[index...].dropFirst()))
     }

@@ -4,7 +4,7 @@
 /// encodings are errors that name the encoding. The caller bounds the file's size.
 package enum TextFile {
     /// A line's bytes and the line ending after them. The last line may have no ending.
-    typealias RawLine = (content: ArraySlice<UInt8>, ending: ArraySlice<UInt8>)
+    package typealias RawLine = (content: ArraySlice<UInt8>, ending: ArraySlice<UInt8>)
 
     static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
@@ -60,7 +60,7 @@ package enum TextFile {
     }
 
     /// Splits the bytes after the byte order mark into lines.
-    static func rawLines(_ bytes: [UInt8]) -> [RawLine] {
+    package static func rawLines(_ bytes: [UInt8]) -> [RawLine] {
         var lines: [RawLine] = []
         var start = bytes.starts(with: byteOrderMark) ? byteOrderMark.count : 0
         while start < bytes.count {
@@ -78,7 +78,7 @@ package enum TextFile {
     }
 
     /// Throws for UTF-16, UTF-32 and binary data.
-    static func checkEncoding(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
+    package static func checkEncoding(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
         if let encoding = WideEncoding(of: bytes)?.name {
             throw PolicyFileError(path: path, problem: "is \(encoding)", remedy: "save it as UTF-8")
         }

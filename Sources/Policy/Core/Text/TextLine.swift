@@ -64,7 +64,7 @@ package struct TextLine: Sendable {
 
     /// Rejects invisible characters and curly quotes, which typically come from copy and paste, in
     /// a name or topic of a format that has no quoting.
-    func checkUnquotable(_ value: String) throws(PolicyFileError) {
+    package func checkUnquotable(_ value: String) throws(PolicyFileError) {
         if let scalar = value.unicodeScalars.first(where: \.isInvisible) { throw invisible(scalar) }
         if value.unicodeScalars.first?.isCurlyQuote == true {
             throw error("has curly quotes", "remove them; this file format has no quoting")

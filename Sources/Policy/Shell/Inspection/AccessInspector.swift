@@ -3,15 +3,16 @@ import Base
 /// Explains what this node's `AccessControl` does with a client. It changes nothing, verifies no
 /// password and calls no outside service. A value that any thread may use.
 package struct AccessInspector: Sendable {
-    package internal(set) var rule = TenantRule()
+    package var rule = TenantRule()
     /// Whether a token or a callback can give a login its tenant and further rules.
-    package internal(set) var hasExternalLogins = false
-    package internal(set) var hasCallback = false
+    package var hasExternalLogins = false
+    package var hasCallback = false
     /// Whether `anonymous` is the only method, so that a client may claim most names.
-    package internal(set) var isAnonymousOnly = false
-    var fileRules: AccessTable?
-    var fileBans = BanTable()
-    var passwords: PasswordAuthenticator?
+    package var isAnonymousOnly = false
+    package var fileRules: AccessTable?
+    package var fileBans = BanTable()
+    /// Whether the password file has a user name.
+    package var isInPasswordFile: @Sendable (String) -> Bool = { _ in false }
     private let store: ConfigurationStore
 
     /// The view of a node without files.
@@ -34,7 +35,7 @@ package struct AccessInspector: Sendable {
         }
         let isUser =
             stored.fingerprint(of: principal.user, in: tenant) != nil
-            || passwords?.fingerprint(of: name) != nil
+            || isInPasswordFile(name)
         let isNamed = hasPrefix || request.listenerTenant == tenant
         let exists = store.tenants.isKnown(tenant) || stored.hasUsers(in: tenant)
         return (tenant, isCertified || isUser || isNamed && exists)

@@ -62,18 +62,18 @@ package final class ConfigurationStore: Sendable {
     package var isCurrent: Bool { state.withLock { $0.view.isCurrent } }
 
     /// Whether this node's `authentication.order` lets stored users log in.
-    package internal(set) var admitsUsers: Bool {
+    package var admitsUsers: Bool {
         get { state.withLock { $0.admitsUsers } }
         set { state.withLock { $0.admitsUsers = newValue } }
     }
 
-    var ruleTables: StoredRuleTables { state.withLock { $0.view.rules } }
+    package var ruleTables: StoredRuleTables { state.withLock { $0.view.rules } }
 
     /// Increases after each change that may take access away from a connected client.
-    var restrictionCount: UInt64 { restrictions.acquire(0) }
+    package var restrictionCount: UInt64 { restrictions.acquire(0) }
 
     /// The tenants that the changes since `restrictionCount` was `count` concern, or nil for all.
-    func restrictedTenants(since count: UInt64) -> [TenantName]? {
+    package func restrictedTenants(since count: UInt64) -> [TenantName]? {
         state.withLock { $0.restrictions.tenants(after: count) }
     }
 
@@ -128,7 +128,7 @@ package final class ConfigurationStore: Sendable {
     }
 
     /// Increments `restrictionCount` for a change that concerns these tenants, or with nil all.
-    func recordRestriction(of tenants: [TenantName]?) {
+    package func recordRestriction(of tenants: [TenantName]?) {
         state.withLock { state in
             let count = restrictions.load(0) + 1
             if tenants == nil { state.restrictions.add(count, for: nil) }

@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 
 /// Simulates nodes, their disks and the network between them on one thread, in steps of one
 /// millisecond.

@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 
 /// An in-memory store of applied state, for the simulator.
 ///

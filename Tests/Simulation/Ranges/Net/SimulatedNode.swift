@@ -1,5 +1,6 @@
 import Base
 import KV
+import RangeModel
 
 /// A node of the simulated cluster: its durable state, and its process while it runs.
 ///

@@ -1,6 +1,5 @@
 import Base
-import Broker
-import KV
+import NodeAPI
 
 /// One run of a cluster through long outages, derived from a seed.
 ///

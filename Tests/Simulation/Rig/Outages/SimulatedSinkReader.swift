@@ -1,9 +1,8 @@
 import Base
 import Broker
 import Inbox
-import KV
 import MQTT
-import Policy
+import NodeAPI
 import SinkRuntime
 import Sinks
 
@@ -48,7 +47,7 @@ final class SimulatedSinkReader {
             queue: Self.queue.clientID, node: rig.rigWorkers[worker].worker.address.node)
     }
 
-    private var worker: Worker<RigPort> { rig.rigWorkers[index].worker }
+    private var worker: Worker { rig.rigWorkers[index].worker }
     private var token: UInt64 { ConnectorTicket.make(channel: channel, number: 0) }
 
     func act(_ sink: SinkWorkload, _ journal: inout Journal) {

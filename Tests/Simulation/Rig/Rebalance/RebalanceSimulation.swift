@@ -1,6 +1,6 @@
 import Base
-import Broker
 import MQTT
+import NodeAPI
 
 /// One rebalance of four nodes, with one disturbance. Consecutive seeds take each kind in turn.
 ///

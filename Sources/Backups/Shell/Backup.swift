@@ -1,0 +1,85 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+import Retain
+
+/// A complete backup whose files have all been read and found intact.
+///
+/// Checking it blocks, and takes constant memory.
+package struct Backup {
+    /// What a backup holds.
+    package struct Contents: Equatable {
+        package var sessions = 0
+        package var subscriptions = 0
+        /// A message counts once for each queue that has it.
+        package var queuedMessages = 0
+        package var retainedMessages = 0
+        /// Tenants, users, rule sets, bans, API keys, sinks and sources.
+        package var configurationRecords = 0
+    }
+
+    /// A key and its value.
+    package typealias Pair = (key: [UInt8], value: [UInt8])
+
+    package let directory: String
+    package let manifest: BackupManifest
+    package private(set) var contents = Contents()
+
+    package init(verifying directory: String) throws(StoreError) {
+        self.directory = directory
+        manifest = try BackupManifest(in: directory)
+        var contents = Contents()
+        try forEachConfigurationRow { pair in
+            if ConfigurationRows.isRecord(pair.key) { contents.configurationRecords += 1 }
+        }
+        try forEachInboxRow { row, record, _ in
+            if case .message = row { contents.queuedMessages += 1 }
+            if SinkQueueID.matches(record?.name.clientID ?? []) { return }
+            if row == .meta, record?.isPersistentSession == true { contents.sessions += 1 }
+            if case .subscription = row { contents.subscriptions += 1 }
+        }
+        try forEachRetainedRow { _ in contents.retainedMessages += 1 }
+        self.contents = contents
+    }
+
+    package func forEachConfigurationRow(_ body: (Pair) throws(StoreError) -> Void) throws(StoreError) {
+        let file = try open(.system)
+        while let pair = try file.next() {
+            guard ConfigurationRows.keys.contains(pair.key) else {
+                throw file.malformedRow
+            }
+            try body(pair)
+        }
+    }
+
+    package func forEachInboxRow(
+        _ body: (InboxRowReader.Row, InboxRowReader.Record?, Pair) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        let file = try open(.inbox)
+        var reader = InboxRowReader()
+        while let pair = try file.next() {
+            guard let row = reader.read(key: pair.key, value: pair.value) else {
+                throw file.malformedRow
+            }
+            try body(row, reader.record, pair)
+        }
+    }
+
+    /// Skips the `$SYS` statistics, which describe the old nodes.
+    package func forEachRetainedRow(_ body: (Pair) throws(StoreError) -> Void) throws(StoreError) {
+        let file = try open(.retain)
+        while let pair = try file.next() {
+            guard let topic = pair.key.withRawSpan({ RetainKeys.decode($0)?.topic }) else {
+                throw file.malformedRow
+            }
+            if !ReservedTopics.isBrokerStatistic(topic) { try body(pair) }
+        }
+    }
+
+    private func open(_ store: StoreKind) throws(StoreError) -> BackupFileReader {
+        let file = manifest.files.first { $0.store == store }
+        return try BackupFileReader(file ?? BackupManifest.File(store: store), in: directory)
+    }
+}

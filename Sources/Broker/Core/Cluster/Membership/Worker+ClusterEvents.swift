@@ -1,0 +1,109 @@
+import Base
+import KV
+import Policy
+import RangeModel
+
+/// Reports the changes of the cluster's members and of its quorum. Runs on the first worker only.
+extension Worker {
+    package func recordLink(to node: NodeID, _ epoch: LivenessEpoch) {
+        cluster.membership.recordLink(to: node, epoch)
+    }
+
+    /// Whether this front node must join its cluster again.
+    package func shouldRejoin(_ registry: NodeRegistry, _ view: ClusterView, now: Instant) -> Bool {
+        cluster.fronts.shouldRejoin(registry, view, now: now)
+    }
+
+    /// Before this node's epoch has begun, the registry may be an old one that the log replays.
+    private var reportsClusterEvents: Bool {
+        address.worker == WorkerIndex(0) && options.isClustered && !options.name.isEmpty
+            && host.isKnown
+    }
+
+    /// Called when the node registry changes, and by `reviewCluster`.
+    func reviewMembership() {
+        guard reportsClusterEvents else { return }
+        let directory = options.peerDirectory
+        let changes = cluster.membership.review(host.nodeRegistry.nodes) {
+            directory[$0]?.announcedStop
+        }
+        for change in changes { report(.cluster(change)) }
+        registerOwnName()
+    }
+
+    /// Call about once a second. `hasLink` tells whether the link to a node is open.
+    package func reviewCluster(hasLink: (NodeID) -> Bool) {
+        registerOwnVersions()
+        let changes = cluster.brokenLinks.review(host.clusterView, host.nodeRegistry)
+        for change in changes { report(.cluster(change)) }
+        guard reportsClusterEvents else { return }
+        reviewMembership()
+        // Losing the quorum is no error when all nodes are stopped together.
+        guard !isDraining else { return }
+        let registry = host.nodeRegistry
+        // A node behind a broken link still votes, even after it has been declared dead.
+        let view = host.clusterView
+        let voting = Set(view.excluded + view.detoured).subtracting(view.unreachable)
+        let unreachable = registry.nodes.filter { node, entry in
+            node != address.node && entry.standing != .gone && !voting.contains(node)
+                && entry.role.storesData
+                && (entry.isOver || !hasLink(node) || options.peerDirectory[node]?.isAlive == false)
+        }
+        func isPresent(_ node: NodeID) -> Bool {
+            unreachable[node] == nil && registry[node]?.standing != .gone
+        }
+        let ranges = client.map.all
+        let reachesMajority =
+            client.map.descriptor(.system)?.hasMajority(where: isPresent) ?? true
+        let hasDeadMajority = ranges.contains { range in
+            !range.hasMajority { registry[$0]?.isDeclaredDead != true || voting.contains($0) }
+        }
+        switch cluster.quorum.review(
+            reachesMajority: reachesMajority, hasDeadMajority: hasDeadMajority, now: now)
+        {
+        case nil: break
+        case .lost:
+            let count = ranges.count { !$0.hasMajority(where: isPresent) }
+            let members = unreachable.sorted { $0.key < $1.key }.map {
+                ClusterEvent.Member($0.key, $0.value)
+            }
+            report(.cluster(.quorumLost(ranges: count, total: ranges.count, unreachable: members)))
+        case .regained(let span):
+            report(.cluster(.quorumRegained(seconds: Int(span.components.seconds))))
+        }
+    }
+
+    /// Ensures that the node registry holds this node's name. A failure is retried at the next
+    /// review.
+    private func registerOwnName() {
+        guard host.nodeRegistry[address.node]?.name != options.name, !cluster.isRegisteringName,
+            !isDraining
+        else { return }
+        let isProposed = change(.setName(address.node, options.name), .name)
+        cluster.isRegisteringName = isProposed
+    }
+
+    /// Explains a broken link, or returns nil if the node's shutdown explains it.
+    package func describeLinkFailure(to node: NodeID, _ reason: String) -> String? {
+        // A front node is admitted before it listens.
+        if host.nodeRegistry[node]?.isJoining == true { return nil }
+        guard let entry = host.nodeRegistry[node], !entry.name.isEmpty else {
+            return "no link to node \(node.rawValue): \(reason)"
+        }
+        guard options.peerDirectory[node]?.announcedStop != entry.epoch || entry.isOver else {
+            return nil
+        }
+        return "no link to node \(node.rawValue) (\(entry.name.escapedForLog)): \(reason)"
+    }
+}
+
+extension NodeRegistry.Node {
+    /// An initial member whose first epoch is about to begin is not dead.
+    fileprivate var isDeclaredDead: Bool { isOver && epoch.rawValue > 0 }
+}
+
+extension RangeDescriptor {
+    fileprivate func hasMajority(where isPresent: (NodeID) -> Bool) -> Bool {
+        voters.isEmpty || 2 * voters.count(where: isPresent) > voters.count
+    }
+}

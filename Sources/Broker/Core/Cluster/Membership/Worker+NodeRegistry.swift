@@ -1,0 +1,208 @@
+import Base
+import KV
+import RangeModel
+
+/// The origin of a node registry change that this worker has proposed. It determines who gets the
+/// result.
+enum NodeRegistryTask {
+    /// This node is registering its own address.
+    case own
+    /// This node is registering its zone or its role.
+    case zoneOrRole
+    /// This node is registering its name.
+    case name
+    /// This node is registering its cluster versions.
+    case versions
+    /// A node is asking to join. It retries by itself if necessary.
+    case guest
+    /// The same for a front node.
+    case front(FrontRequest)
+    /// An admin request, identified by its ticket.
+    case admin(UInt64)
+    /// This node is leaving and has handed its votes over to other nodes.
+    case left
+}
+
+/// A node that asks to join. A front node has no ID yet.
+package enum Joiner {
+    case storing(NodeID)
+    case front(FrontRequest)
+}
+
+/// Cluster membership: receives the node registry from the `system` range, proposes this node's
+/// changes to it, and admits nodes that want to join.
+///
+/// ```
+///   new node --hello from an unknown node--> any worker --admit--> system range
+///   system range --node registry--> every loop of every node
+/// ```
+/// Each loop then opens links to the new node, and range leaders give it replicas
+/// (`RangeHost+Placement`). A node that has no replica of `system` yet receives the registry from
+/// any node that it has a link to.
+extension Worker {
+    func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
+        let (known, version) = (configurationDifferences, host.nodeRegistry.version)
+        host.receive(.nodeRegistry, body, from: sender, now: now)
+        let differences = configurationDifferences
+        if !differences.allSatisfy(known.contains) {
+            report(.clusterConfigurationDiffers(differences: differences))
+        }
+        if sender.node != address.node {
+            // Every worker that publishes a dead node's wills sends the registry ahead of them.
+            guard host.nodeRegistry.version > version || address.worker == WorkerIndex(0) else {
+                return
+            }
+            broadcastToLoops(.nodeRegistry) { $0.append(body) }
+        }
+        port.nodeRegistryChanged(host.nodeRegistry)
+        applyNodeEpochs()
+        updateDrainState()
+        registerOwnAddress()
+        registerOwnZoneAndRole()
+        registerOwnVersions()
+        reviewMembership()
+    }
+
+    /// The options of this node that the cluster overrides. Only the first worker reports them.
+    private var configurationDifferences: [String] {
+        guard address.worker == WorkerIndex(0), options.isClustered else { return [] }
+        let registry = host.nodeRegistry
+        let numbers = registry.differences(voters: options.votersMax, copies: options.copiesMax)
+        guard options.role != .full, host.isKnown, registry.activeVersion != nil,
+            !registry.supportsRoles
+        else { return numbers }
+        return numbers + [
+            "cluster.role is \(options.role), but the cluster lists this node as full until the "
+                + "upgrade is finalized"
+        ]
+    }
+
+    /// Ensures that the node registry holds this node's zone and role. Runs on the first worker
+    /// only. A duplicate changes nothing, and so causes no further registry update.
+    private func registerOwnZoneAndRole() {
+        guard address.worker == WorkerIndex(0), options.isClustered,
+            let known = host.nodeRegistry[address.node]
+        else { return }
+        if known.zone != options.zone {
+            _ = change(.setZone(address.node, options.zone), .zoneOrRole)
+        } else if host.isKnown, host.nodeRegistry.lacksRole(options.role, of: address.node) {
+            _ = change(.setRole(address.node, epoch, options.role), .zoneOrRole)
+        }
+    }
+
+    /// Sends a message to every other loop of this node.
+    private func broadcastToLoops(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
+        for worker in 0..<host.workers {
+            let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+            sendBuffer.send(kind, to: loop, write)
+        }
+        sendBuffer.send(kind, to: WorkerAddress(node: address.node, worker: .consensus), write)
+    }
+
+    // MARK: Node addresses
+
+    /// Ensures that the node registry holds this node's address. Runs on the first worker only.
+    func registerOwnAddress() {
+        guard address.worker == WorkerIndex(0), !cluster.isRegistering,
+            options.role != .front || host.isKnown,
+            let advertised = options.initialMembers[address.node],
+            host.nodeRegistry[address.node]?.address != advertised
+        else { return }
+        let isBootstrapped = host.nodeRegistry.votersMax > 0
+        let isProposed = change(
+            isBootstrapped
+                ? .admit(address.node, advertised)
+                : .found(
+                    options.initialMembers.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
+                    votersMax: options.votersMax, copiesMax: options.copiesMax),
+            .own)
+        if isProposed { cluster.beginRegistering() }
+    }
+
+    /// Sends the node registry to a node whose link has just opened, because it may not know the
+    /// other nodes yet.
+    package func sendNodeRegistry(to node: NodeID) {
+        guard address.worker == WorkerIndex(0), !host.nodeRegistry.nodes.isEmpty else { return }
+        sendBuffer.send(.nodeRegistry, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
+            host.nodeRegistry.encode(into: &$0)
+        }
+    }
+
+    /// Passes a node's listen address to all loops. Called when the node has opened a link and
+    /// stated its address, or has responded at that address as a seed. The node registry may be out
+    /// of date or not available yet.
+    package func nodeAddressLearned(_ node: NodeID, from address: ListenAddress) {
+        let moved = MovedNode(node: node, address: address)
+        broadcastToLoops(.nodeMoved) { moved.encode(into: &$0) }
+    }
+
+    func receiveMove(_ body: RawSpan) {
+        guard let moved = try? MovedNode(body) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        port.nodeMoved(moved)
+    }
+
+    /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
+    /// node retries until it is admitted.
+    package func nodeRequestedJoin(_ joiner: Joiner, from address: ListenAddress) {
+        guard host.nodeRegistry.votersMax > 0 else { return }
+        switch joiner {
+        case .storing(let node):
+            if host.nodeRegistry[node] == nil { _ = change(.admit(node, address), .guest) }
+        case .front(let request):
+            guard host.isKnown, cluster.fronts.beginAdmission(request, host.nodeRegistry),
+                !change(.admitFront(request, address), .front(request))
+            else { return }
+            cluster.fronts.endAdmission(request)
+        }
+    }
+
+    /// Whether this node may leave, as far as this worker's ranges are concerned. A node that
+    /// changes its role has just started, and may be a voter of ranges that it has not received.
+    package var hasHandedOver: Bool {
+        guard host.isReady, host.isVoterInNoRange else { return false }
+        guard host.nodeRegistry[address.node]?.isRejoining == true else { return true }
+        return !host.isCatchingUp && !client.map.all.contains { $0.voters.contains(address.node) }
+            && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
+    }
+
+    /// Tells the `system` range that this node has left, and retries until the node registry shows
+    /// it. Called when no range on any worker of this node needs the node's vote. Only after that
+    /// does the end of this node epoch also end the node's membership.
+    package func proposeNodeLeft() {
+        guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
+        if !change(.left(address.node), .left) { retryLater(.nodeLeft) }
+    }
+
+    // MARK: Registry changes
+
+    func change(_ command: NodeRegistryCommand, _ task: NodeRegistryTask) -> Bool {
+        propose(.system, NodeRegistryCommand.key, .nodeRegistry(task)) { command.encode(into: &$0) }
+    }
+
+    func nodeRegistryResponded(
+        _ task: NodeRegistryTask, _ completion: Completion, _ result: RawSpan
+    ) {
+        let response: NodeRegistryResponse? =
+            completion.status == .done && result.byteCount == 1
+            ? NodeRegistryResponse(rawValue: result.unsafeLoad(fromByteOffset: 0, as: UInt8.self))
+            : nil
+        switch task {
+        case .own:
+            cluster.endRegistering()
+            // A successful change comes back as a registry update. If there was no response, retry.
+            if response == nil { registerOwnAddress() }
+        case .zoneOrRole: if response == nil { registerOwnZoneAndRole() }
+        case .name: cluster.isRegisteringName = false
+        case .versions: cluster.isRegisteringVersions = false
+        case .guest: break
+        case .front(let request): cluster.fronts.endAdmission(request)
+        case .admin(let ticket):
+            admin.respond(ticket, AdminHandler.response(to: response, completion.status))
+        case .left: if response != .done { retryLater(.nodeLeft) }
+        }
+    }
+
+}

@@ -1,0 +1,132 @@
+import Base
+import Inbox
+import KV
+import RangeModel
+
+/// Reacts to changes on other nodes: re-announces client ID owners to a new leader, and stops
+/// waiting for nodes that are gone.
+extension Worker {
+    /// Records that messages to `node` now go to its process with this epoch. Called when a link to
+    /// that process opens, or when the log shows that the epoch has begun.
+    package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
+        // An excluded node keeps running after its fence, so its link may reopen.
+        if let known = host.nodeRegistry[node], known.ended >= epoch, cluster.isLost(node) {
+            return
+        }
+        if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
+    }
+
+    /// Records that the node's process with this epoch has been fenced, or has dropped its state
+    /// about this node. `epoch` is nil if none was known.
+    package func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
+        cluster.peerEnded(node, epoch)
+        forgetDeliveries(of: node)
+    }
+
+    /// Stops waiting for the deliveries that a node's process has not acknowledged. It never will,
+    /// and its sessions are gone. Shared-group messages that may go to another member are returned
+    /// to their groups.
+    private func forgetDeliveries(of node: NodeID) {
+        let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
+        metrics.deliveriesLost &+= UInt64(lost.count { $0.tracker != departures.roundTracker })
+        for block in sendBuffer.blocks where block.address.node == node {
+            block.hasDeliveries = false
+        }
+        client.streams.forget(node, now: now)
+        admin.peerLost(node)
+        groupOrder.forgetMembers(of: node)
+        for one in lost {
+            if let message = one.message { returnToGroup(message, of: one.tracker) }
+            fanOutLegDone(one.tracker)
+        }
+    }
+
+    /// Applies the node epochs from the node registry: which have begun and which are fenced. The
+    /// link to a new epoch may open later, and a link may still be open to a process that does not
+    /// know it has been fenced.
+    func applyNodeEpochs() {
+        // A registry from before this node's current epoch may list epochs that have since been
+        // fenced.
+        guard host.isKnown else { return }
+        for (node, entry) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
+        where node != address.node {
+            let known = cluster.epoch(of: node)
+            if let known, known > entry.ended { continue }
+            if known != nil || entry.isOver, !cluster.isLost(node) {
+                peerEnded(node, entry.ended)
+            }
+            if !entry.isOver { peerChanged(node, to: entry.epoch) }
+        }
+    }
+
+    // MARK: Client ID owners
+
+    /// Handles an owner resync request: the new leader of an inbox range asks which connections own
+    /// client IDs in that range.
+    func announceOwners(_ body: RawSpan) {
+        guard var wanted = try? OwnerResyncRequest(body) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        guard cluster.accept(wanted, client) else { return }
+        // A response from the previous leader may have arrived in the same mail. Process it first,
+        // so that any connection that it made an owner is announced too.
+        drainCompletions()
+        if !wanted.isRelayed {
+            wanted.isRelayed = true
+            for worker in 0..<host.workers where WorkerIndex(UInt16(worker)) != address.worker {
+                let other = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+                sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
+            }
+        }
+        guard cluster.ownerScans.begin(wanted, now: now) else { return }
+        client.repeatQueries(to: .inbox, in: wanted.bounds)
+        _ = continueOwnerScans()
+    }
+
+    /// Announces this turn's share of the owners. Returns true if more remain.
+    func continueOwnerScans() -> Bool {
+        while let step = cluster.ownerScans.next(sessions, tenants, now: now) {
+            switch step {
+            case .announce(let session, let wanted):
+                announce(owner(session), of: session, wanted)
+                // The previous leader may have finished the fan-out of this session's QoS 2
+                // publishes without reporting the outcome.
+                queryOutcome(session)
+            case .finish(let wanted):
+                // These include the connections that closed before the scan reached them.
+                for owner in departures.owners { announce(owner, wanted) }
+                regrantGroups(isTimer: false)
+                let done = OwnerResyncDone(
+                    range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
+                sendBuffer.send(.ownerResyncDone, to: wanted.leader) { done.encode(into: &$0) }
+            }
+        }
+        return !cluster.ownerScans.isEmpty
+    }
+
+    private func announce(
+        _ owner: OwnerAnnounceMessage, of session: SessionHandle? = nil,
+        _ wanted: OwnerResyncRequest
+    ) {
+        let key = InboxKeys.routingKey(owner.session)
+        guard wanted.bounds.contains(key) else { return }
+        func tell(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
+            sendBuffer.send(kind, to: wanted.leader) { writer in
+                MachineMessage.encodeHead(
+                    range: wanted.range, boundaryVersion: 0, key: key.span.bytes, into: &writer)
+                write(&writer)
+            }
+        }
+        tell(.ownerAnnounce) { owner.encode(into: &$0) }
+        // Only the previous leader knew what had been pushed and how much credit was left, so
+        // restart the credit.
+        if let session, let credit = credit(session, restarts: true) {
+            if session.pointee.stored?.leader != wanted.leader {
+                session.pointee.flags.insert(.awaitsFirstPush)
+            }
+            session.pointee.stored?.leader = wanted.leader
+            tell(.inboxCredit) { credit.encode(into: &$0) }
+        }
+    }
+}

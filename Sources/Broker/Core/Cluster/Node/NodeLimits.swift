@@ -1,0 +1,58 @@
+import Base
+import Policy
+
+/// The node-wide limits from the current configuration. For limits that can be disabled, 0 means no
+/// limit.
+package struct NodeLimits: Equatable, Sendable {
+    /// The maximum number of clients, that is, connections whose CONNECT was accepted.
+    package var connections = 0
+    /// The number of descriptors available for connections, including those that are not clients
+    /// yet.
+    package var descriptors = Int.max
+    /// New connections per second.
+    package var connectRate = 0
+    /// The process's memory limit in bytes. It is 0 only if the host does not report its memory
+    /// size.
+    package var memory = 0
+    /// The percentage of `memory` from which memory pressure affects clients.
+    package var memoryHighPercent = 80
+    /// The turn duration from which a loop counts as late. This default is longer than the
+    /// configuration's, so that a caller that has not set the limit sees no rejections when the
+    /// host stalls for a second.
+    package var loopLag = Duration.seconds(60)
+    /// The maximum size of a CONNECT packet in bytes.
+    package var bytesBeforeConnect = 131_072
+    /// The disk space in bytes that stored messages must leave free.
+    package var diskReserve = 0
+    /// Budget in bytes for the messages queued for persistent sessions and shared groups; nil if
+    /// the node derives it from its disk or memory.
+    package var queuedBytesMax: Int?
+    /// The number of clients disconnected per second when the node stops.
+    package var disconnectRate = 5_000
+    /// How far above the mean number of clients the node redirects new ones; 0 for never.
+    package var redirectAbovePercent = 0
+
+    package init() {}
+
+    /// The connection count from which new connections are closed right after accept. Connections
+    /// that have not sent CONNECT yet may exceed the client limit by an eighth.
+    package var acceptedMax: Int {
+        min(descriptors, connections == 0 ? .max : connections + connections / 8 + 64)
+    }
+
+    /// The descriptors reserved for the store, its log, links and HTTP. A node that cannot open its
+    /// next log file exits.
+    package static let descriptorReserve = 1_024
+
+    /// The descriptors available to clients under the process limit `limit`: at least half of it.
+    package static func descriptors(of limit: UInt64) -> Int {
+        let limit = Int(clamping: limit)
+        return limit - min(descriptorReserve, limit / 2)
+    }
+
+    /// The disconnect rate, with a burst of a tenth of a second so that clients do not all
+    /// reconnect at once.
+    var drainRate: TokenRate {
+        TokenRate(perSecond: disconnectRate, burst: disconnectRate / 10)
+    }
+}

@@ -1,0 +1,218 @@
+import Base
+import NodeAPI
+import Policy
+
+/// The node's memory pressure level.
+package enum MemoryPressure: UInt64, Comparable, Sendable {
+    case none
+    /// Usage is above the configured percentage: new clients are rejected and publishers are
+    /// slowed.
+    case high
+    /// Usage is above the limit: publishes are rejected, and clients that do not read are
+    /// disconnected.
+    case over
+
+    package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
+
+    /// The pressure level for `used` bytes. A level ends only when usage falls a twentieth of the
+    /// limit below its threshold, so that it does not flap with each message.
+    package static func of(_ used: Int, _ limits: NodeLimits, before: Self) -> Self {
+        guard limits.memory > 0 else { return .none }
+        let high = limits.memory / 100 * limits.memoryHighPercent
+        let slack = limits.memory / 20
+        if used >= limits.memory || before == .over && used >= limits.memory - slack {
+            return .over
+        }
+        return used >= high || before > .none && used >= high - slack ? .high : .none
+    }
+}
+
+/// The resource use that all loops of a node share: clients, new connections and memory. The values
+/// are atomics, accessed once per connection or turn.
+package final class NodeLoad: Sendable {
+    private enum Cell: Int, CaseIterable {
+        case accepted
+        case clients
+        case pressure
+        case memory
+        case diskFull
+        case othersFull
+        case diskFree
+        case diskTotal
+        /// The disk that limits the queues: this node's, unless `reliesOnPeers` is set.
+        case storageFree
+        case storageTotal
+        case reliesOnPeers
+        case queuedBytes
+    }
+
+    private let cells = AtomicCells(count: Cell.allCases.count)
+    private let connects = SharedBucket()
+    let drainDisconnects = SharedBucket()
+    let redirected = RedirectedClients()
+    /// Shared by the `LargePacketGate` of every loop: the bytes reserved, and the number of waiting
+    /// connections.
+    let largePacketCells = AtomicCells(count: 2)
+
+    package init() {}
+
+    // MARK: Connections
+
+    /// Counts a new connection. Returns false if it exceeds the limit.
+    package func accept(_ limits: NodeLimits) -> Bool {
+        let before = cells.add(Cell.accepted.rawValue, 1)
+        guard before >= UInt64(limits.acceptedMax) else { return true }
+        cells.subtract(Cell.accepted.rawValue, 1)
+        return false
+    }
+
+    package func leave() { cells.subtract(Cell.accepted.rawValue, 1) }
+
+    /// Counts a new connection against the connect rate. Returns how long to pause accepting.
+    package func pauseAfterConnect(_ limits: NodeLimits, now: Instant) -> Duration {
+        connects.force(1, TokenRate(perSecond: limits.connectRate), now: now)
+    }
+
+    /// Counts a new client. Returns false if the node's client limit is reached.
+    func acquireClientSlot(_ limits: NodeLimits) -> Bool {
+        let before = cells.add(Cell.clients.rawValue, 1)
+        guard limits.connections > 0, before >= UInt64(limits.connections) else { return true }
+        cells.subtract(Cell.clients.rawValue, 1)
+        return false
+    }
+
+    func releaseClientSlot() { cells.subtract(Cell.clients.rawValue, 1) }
+
+    /// The number of clients on the node. `connections` also includes connections that are not
+    /// clients yet or are closing.
+    package var clients: Int { Int(cells.load(Cell.clients.rawValue)) }
+    package var connections: Int { Int(cells.load(Cell.accepted.rawValue)) }
+
+    // MARK: Disk
+
+    /// Whether the node must stop storing messages for offline clients. True if its own disk is
+    /// full, or if so many other nodes' disks are full that ranges could lose their quorums.
+    package var isDiskFull: Bool { isOwnDiskFull || cells.load(Cell.othersFull.rawValue) != 0 }
+
+    /// Whether this node's own disk is full. Only this value is reported to other nodes, so that
+    /// their own state is not echoed back to them.
+    package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
+
+    /// Records whether enough other nodes' disks are full to affect this node. See
+    /// `PeerDirectory.haveFullDisks`.
+    package func recordPeerDisks(areFull: Bool) {
+        cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
+    }
+
+    /// Records a measurement of free space and returns whether the disk was full before. A full
+    /// disk counts as full until free space is an eighth above the reserve.
+    package func measuredDisk(free: UInt64, _ limits: NodeLimits) -> Bool {
+        let before = isOwnDiskFull
+        let reserve = UInt64(limits.diskReserve)
+        let isFull = free < (before ? reserve + reserve / 8 : reserve)
+        cells.publish(Cell.diskFull.rawValue, isFull ? 1 : 0)
+        return before
+    }
+
+    // MARK: Queued messages
+
+    /// The space for queued messages, in bytes. `BacklogAllowance` divides it.
+    package struct QueueSpace {
+        package let budget: Int
+        /// The unused budget or the free disk space above the reserve, whichever is smaller.
+        package let left: Int
+
+        package init(budget: Int, left: Int) {
+            self.budget = budget
+            self.left = max(left, 0)
+        }
+    }
+
+    /// Records a measurement of the data disk.
+    package func recordDiskSpace(_ space: Directory.Space) {
+        cells.publish(Cell.diskFree.rawValue, space.available)
+        cells.publish(Cell.diskTotal.rawValue, space.total)
+        guard cells.load(Cell.reliesOnPeers.rawValue) == 0 else { return }
+        cells.publish(Cell.storageFree.rawValue, space.available)
+        cells.publish(Cell.storageTotal.rawValue, space.total)
+    }
+
+    /// Nil until the disk has been measured.
+    package func storage(_ limits: NodeLimits) -> PeerDirectory.Storage? {
+        guard cells.acquire(Cell.storageTotal.rawValue) > 0 else { return nil }
+        let free = Int(clamping: diskFree) - limits.diskReserve
+        return PeerDirectory.Storage(budget: queueSpace(limits).budget, free: free)
+    }
+
+    /// Makes `recordPeerStorage` limit the queues. Call it before the loops start.
+    package func relyOnPeerStorage() { cells.publish(Cell.reliesOnPeers.rawValue, 1) }
+
+    package var awaitsPeerStorage: Bool {
+        cells.load(Cell.reliesOnPeers.rawValue) != 0 && cells.load(Cell.storageTotal.rawValue) == 0
+    }
+
+    func recordPeerStorage(_ storage: PeerDirectory.Storage) {
+        guard cells.load(Cell.reliesOnPeers.rawValue) != 0 else { return }
+        cells.publish(Cell.storageFree.rawValue, UInt64(storage.free))
+        // The automatic budget is half of the disk.
+        cells.publish(Cell.storageTotal.rawValue, 2 * UInt64(storage.budget))
+    }
+
+    /// The data disk at the last measurement, in bytes; 0 without one.
+    var diskFree: UInt64 { cells.load(Cell.diskFree.rawValue) }
+    var diskTotal: UInt64 { cells.load(Cell.diskTotal.rawValue) }
+
+    /// Records that the queues of persistent sessions and groups have grown by `change` bytes,
+    /// which may be negative.
+    package func addQueuedBytes(_ change: Int) {
+        if change != 0 {
+            _ = cells.add(Cell.queuedBytes.rawValue, UInt64(truncatingIfNeeded: change))
+        }
+    }
+
+    package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
+        let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
+        let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
+        let queued = max(Int(truncatingIfNeeded: cells.load(Cell.queuedBytes.rawValue)), 0)
+        let budget = limits.queuedBytesMax ?? automatic
+        var room = budget - queued
+        if disk > 0 {
+            room = min(
+                room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
+        }
+        return QueueSpace(budget: budget, left: room)
+    }
+
+    // MARK: Memory
+
+    /// The kernel memory of an idle connection, which is charged to the control group. It consists
+    /// of the TCP socket (2368 bytes), the inode (832), the file and its name (192 each), all from
+    /// /proc/slabinfo, and the poller's entry.
+    package static let kernelBytesPerConnection = 4_096
+
+    /// The kernel's share of the node's memory use.
+    package var kernelBytes: Int { connections * Self.kernelBytesPerConnection }
+
+    /// The memory use in bytes at the last measurement.
+    package var memory: Int { Int(cells.load(Cell.memory.rawValue)) }
+    package var pressure: MemoryPressure {
+        MemoryPressure(rawValue: cells.load(Cell.pressure.rawValue)) ?? .none
+    }
+
+    /// Records a measurement of memory use and returns the previous pressure level.
+    package func measured(_ used: Int, _ limits: NodeLimits) -> MemoryPressure {
+        let before = pressure
+        cells.publish(Cell.memory.rawValue, UInt64(max(0, used)))
+        cells.publish(
+            Cell.pressure.rawValue, MemoryPressure.of(used, limits, before: before).rawValue)
+        return before
+    }
+}
+
+extension PeerDirectory {
+    /// Passes on the state of the other nodes' disks.
+    package func reportDisks(to load: NodeLoad) {
+        load.recordPeerDisks(areFull: haveFullDisks)
+        if let storage { load.recordPeerStorage(storage) }
+    }
+}

@@ -1,0 +1,208 @@
+import Base
+import MQTT
+import NodeAPI
+import Policy
+
+/// The parts that a worker has in a rebalance. Only the first worker uses `member` and `divider`.
+struct RebalanceParts {
+    fileprivate var member = RebalanceMember()
+    fileprivate var divider = ShedDivider()
+    fileprivate var shedder = ClientShedder()
+    fileprivate var redirector = ConnectRedirector()
+    fileprivate var isTickArmed = false
+    fileprivate var isSliceArmed = false
+    /// The number of Server References so far.
+    fileprivate var turn: UInt64 = 0
+}
+
+/// Carries the mail and the timers of a rebalance between its parts; see `RebalanceMessage`.
+extension AdminHandler {
+    /// Whether load balancers must send no clients to this node. Only the first worker knows.
+    var isShedding: Bool { rebalance.member.isShedding(worker.address.node, now: worker.now) }
+
+    func carryOut(_ request: RebalanceRequest, _ ticket: UInt64) {
+        guard worker.address.worker == WorkerIndex(0) else {
+            return respond(ticket, .refused(.malformed))
+        }
+        guard !worker.host.isClustered || worker.sendBuffer.versions.active >= .isolation else {
+            return respond(ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
+        }
+        switch request {
+        case .show: break
+        case .merge(let run): merge(run)
+        case .start(let options):
+            if let refusal = startRefusal { return respond(ticket, .refused(refusal)) }
+            rebalance.member.start(
+                options, by: worker.address.node, worker.epoch, now: worker.now,
+                wallTime: worker.wallTime)
+            logRun()
+            advanceRun()
+        }
+        respond(ticket, rebalance.member.run.map { .bytes($0.encoded) } ?? .done)
+    }
+
+    private var startRefusal: AdminFailure? {
+        if rebalance.member.isRunning { return .moved }
+        if worker.isDraining { return .stopped }
+        guard worker.draining.service == .serving else { return .unavailable }
+        let count = worker.host.nodeRegistry.nodes.values.count(where: \.acceptsClients)
+        return worker.host.isClustered && count > 1 ? nil : .nodeLast
+    }
+
+    func receiveRebalance(_ body: RawSpan, from sender: WorkerAddress) {
+        switch try? RebalanceMessage(body) {
+        case nil: worker.metrics.damagedFrames &+= 1
+        case .run(let run):
+            merge(run)
+            if let own = rebalance.member.run, own.isNewer(than: run) {
+                send(.run(own), to: sender.node)
+            }
+        case .nodeReport(let report):
+            rebalance.member.record(report, of: sender.node, now: worker.now)
+        case .order(let order):
+            rebalance.shedder.receive(order, worker.sessions)
+            shedSlice()
+            send(.workerReport(shedReport), to: sender.node)
+        case .workerReport(let report):
+            guard let sum = rebalance.divider.record(report, of: Int(sender.worker.rawValue)),
+                let run = rebalance.member.run, run.isRunning
+            else { return }
+            send(.nodeReport(sum), to: run.coordinator)
+        }
+    }
+
+    private func send(_ message: RebalanceMessage, to node: NodeID, loop: Int = 0) {
+        guard !worker.cluster.isLost(node) else { return }
+        let address = WorkerAddress(node: node, worker: WorkerIndex(UInt16(loop)))
+        worker.sendBuffer.send(.rebalance, to: address) { message.encode(into: &$0) }
+    }
+
+    // MARK: The run
+
+    func rebalanceTimerFired() {
+        rebalance.isTickArmed = false
+        advanceRun()
+    }
+
+    private func advanceRun() {
+        let hasAdvanced = rebalance.member.advance(
+            as: worker.address.node, worker.epoch, worker.host.nodeRegistry, now: worker.now,
+            wallTime: worker.wallTime)
+        if hasAdvanced { spreadRun(toNodes: true) }
+        armTick()
+    }
+
+    private func merge(_ run: RebalanceRun) {
+        let wasCoordinating = rebalance.member.isCoordinating
+        guard rebalance.member.merge(run, now: worker.now) else { return }
+        spreadRun(toNodes: wasCoordinating && !run.isRunning)
+        armTick()
+    }
+
+    private func armTick() {
+        guard rebalance.member.isRunning, !rebalance.isTickArmed else { return }
+        rebalance.isTickArmed = true
+        let time = worker.now + .milliseconds(RebalanceLimits.tickMilliseconds)
+        _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.rebalance.rawValue)
+    }
+
+    /// Sends orders to this node's workers. The coordinator also sends the run to all nodes.
+    private func spreadRun(toNodes: Bool) {
+        guard let run = rebalance.member.run else { return }
+        let own = worker.address.node
+        let orders = rebalance.divider.orders(for: own, in: run, workers: worker.host.workers)
+        for (loop, order) in orders.enumerated() { send(.order(order), to: own, loop: loop) }
+        guard toNodes else { return }
+        for node in worker.host.nodeRegistry.alive where node != own { send(.run(run), to: node) }
+        if !run.isRunning { logRun() }
+    }
+
+    private func logRun() {
+        guard let run = rebalance.member.run else { return }
+        let event = ClusterEvent.rebalance(
+            state: run.isRunning ? "started" : "\(run.phase)", disconnected: run.disconnected,
+            atRisk: run.atRisk, detail: run.detail)
+        worker.report(.cluster(event))
+    }
+
+    // MARK: This worker's clients
+
+    private var shedReport: ShedReport {
+        var report = rebalance.shedder.report
+        let limits = worker.limits
+        report.clients = Int(worker.metrics.sessionsLive)
+        report.capacity = min(
+            limits.descriptors, limits.connections > 0 ? limits.connections : .max)
+        report.address = worker.options.peerDirectory[worker.address.node]?.clientAddress ?? ""
+        report.isServing =
+            worker.isReady && !worker.draining.closesAll && !worker.draining.isStarting
+            && worker.leaderless.isEmpty && worker.obstacles.isEmpty
+        report.isOverloaded =
+            worker.nodeLoad.pressure != .none || worker.nodeLoad.isDiskFull
+            || worker.overload.isLate(at: worker.now)
+        return report
+    }
+
+    func shedTimerFired() {
+        rebalance.isSliceArmed = false
+        shedSlice()
+    }
+
+    private func shedSlice() {
+        guard !rebalance.isSliceArmed else { return }
+        let worker = worker
+        let chosen = rebalance.shedder.advance(worker.sessions) { session in
+            MoveRank(session) {
+                worker.tenants.queuePolicy(session.pointee.tenant).isEssential(session)
+            }
+        }
+        for ref in chosen { worker.withSession(ref, move) }
+        guard rebalance.shedder.hasWork else { return }
+        rebalance.isSliceArmed = true
+        let time = worker.now + .milliseconds(1)
+        _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.shed.rawValue)
+    }
+
+    private func move(_ session: SessionHandle) {
+        session.pointee.cold?.will.recordMove()
+        let turn = nextTurn()
+        let reference =
+            session.pointee.windows.version == .v5
+            ? rebalance.shedder.order.targets.reference(turn: turn) : nil
+        let cause = EventCause("the cluster is rebalancing its connections")
+        worker.disconnect(
+            session, .useAnotherServer,
+            .disconnect(.serverRedirected(isPermanent: false, serverReference: reference ?? "")),
+            reason: cause.text, serverReference: reference.map { Array($0.utf8) }, because: cause)
+    }
+
+    /// Workers start at different turns, or all would send their first client to the same node.
+    private func nextTurn() -> UInt64 {
+        rebalance.turn &+= 1
+        return rebalance.turn &+ worker.options.seed
+    }
+
+    /// Sends an authenticated MQTT 5 client to an emptier node. Returns false if it may stay.
+    func redirects(_ packet: ConnectPacket, _ session: SessionHandle) -> Bool {
+        guard packet.version == .v5, worker.host.isClustered else { return false }
+        let turn = nextTurn()
+        let reference = rebalance.redirector.reference(
+            worker.options, worker.host, percent: worker.limits.redirectAbovePercent, turn: turn,
+            now: worker.now)
+        let client =
+            packet.clientID.isEmpty
+            ? BucketHash.hash(Array((session.pointee.peerAddress?.description ?? "").utf8))
+            : session.pointee.publisherHash
+        guard let reference, worker.nodeLoad.redirected.add(client, now: worker.now) else {
+            return false
+        }
+        let cause = EventCause("other nodes have fewer clients", "cluster.redirectAbovePercent")
+        worker.writeConnack(
+            session, .v5, .useAnotherServer, reason: cause.text,
+            serverReference: Array(reference.utf8))
+        worker.closeConnection(
+            session, .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)),
+            because: cause)
+        return true
+    }
+}

@@ -1,0 +1,164 @@
+import Base
+
+/// Writes packets directly into the output buffers of a worker's connections.
+///
+/// The first packet of a turn claims buffer space from the port. Later packets only advance a
+/// cursor. `settle` commits the written bytes to the port; it must be called before any other port
+/// call for that connection's output, and before the session is removed.
+///
+/// Owned by one worker. It holds one cursor for each connection written to in this turn.
+struct OutputWriter: ~Copyable {
+    private let port: UnownedPort
+    private var cursors = OutputCursors()
+    /// Control packets are encoded here, because their size is not known in advance.
+    private var scratch = ByteWriter(capacity: 4096)
+    private var writeWatch = WriteWatch()
+    /// Nil unless a trace is running.
+    var tracer: Tracer?
+    private(set) var sent = TrafficCounters()
+
+    /// The port must outlive the writer.
+    init(_ port: any WorkerPort) { self.port = UnownedPort(port) }
+
+    // MARK: Writing
+
+    /// Returns memory for `count` bytes of output. The next call on the writer must be `wrote`.
+    @inline(__always)
+    mutating func reserve(_ count: Int, _ session: SessionHandle) -> UnsafeMutableRawPointer {
+        let index = session.pointee.cursor
+        if index >= 0 {
+            let cursor = cursors[pointer: index]
+            if cursor.pointee.room >= count { return cursor.pointee.position }
+        }
+        return claim(count, session)
+    }
+
+    @inline(__always)
+    func wrote(_ count: Int, _ session: SessionHandle) {
+        let cursor = cursors[pointer: session.pointee.cursor]
+        cursor.pointee.position += count
+        cursor.pointee.room &-= count
+        cursor.pointee.written &+= count
+    }
+
+    /// Writes the packet that `encode` produces. Returns false if `encode` produced no bytes.
+    mutating func writePacket(
+        _ session: SessionHandle, _ encode: (inout ByteWriter) -> Void
+    ) -> Bool {
+        scratch.removeAll()
+        encode(&scratch)
+        guard !scratch.isEmpty else { return false }
+        append(scratch.bytes, session)
+        return true
+    }
+
+    private mutating func append(_ bytes: UnsafeRawBufferPointer, _ session: SessionHandle) {
+        reserve(bytes.count, session).copyMemory(
+            from: bytes.baseAddress.unsafelyUnwrapped, byteCount: bytes.count)
+        wrote(bytes.count, session)
+    }
+
+    @inline(never)
+    private mutating func claim(_ count: Int, _ session: SessionHandle) -> UnsafeMutableRawPointer {
+        settle(session)
+        let connection = session.pointee.connection
+        let (before, room) = port.use {
+            ($0.outputCount(connection), $0.claimOutput(connection, atLeast: count))
+        }
+        // The client has read everything, so its later writes need not be counted for the timeout.
+        if before == 0 { stopWatching(session) }
+        let destination = room.baseAddress.unsafelyUnwrapped
+        session.pointee.cursor = cursors.add(
+            OutputCursors.Cursor(
+                position: destination, room: room.count, written: 0, before: before,
+                session: session))
+        return destination
+    }
+
+    // MARK: Committing
+
+    /// Commits the session's written bytes to the port. `shared` is the end of the last packet,
+    /// which follows by reference, through `WorkerPort.appendShared`.
+    mutating func settle(
+        _ session: SessionHandle,
+        shared: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    ) {
+        let index = session.pointee.cursor
+        guard index >= 0 else { return }
+        session.pointee.cursor = -1
+        let cursor = cursors[pointer: index]
+        cursor.pointee.session = nil
+        let written = cursor.pointee.written
+        let sharedCount = shared.count
+        if let tracer {
+            let bytes = UnsafeRawBufferPointer(
+                start: cursor.pointee.position - written, count: written)
+            tracer.sent(bytes, shared: shared, session)
+        }
+        sent.count(written &+ sharedCount, session)
+        if session.pointee.flags.contains(.writeWatched) {
+            writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
+        }
+        port.use {
+            $0.commitOutput(
+                session.pointee.connection, cursor.pointee.position - written, written,
+                sharedCount: sharedCount)
+        }
+    }
+
+    /// Commits the output of all sessions at the end of a turn.
+    mutating func settleAll() {
+        for index in 0..<cursors.count {
+            if let session = cursors[pointer: index].pointee.session { settle(session) }
+        }
+        cursors.removeAll()
+    }
+
+    // MARK: Unsent output
+
+    /// Returns the bytes that have not been sent to the client. While a cursor is open, the count
+    /// may include bytes that the poller has sent since the claim.
+    @inline(__always)
+    func unsentCount(_ session: SessionHandle) -> Int {
+        let index = session.pointee.cursor
+        if index < 0 {
+            return port.use { $0.outputCount(session.pointee.connection) }
+        }
+        let cursor = cursors[pointer: index]
+        return cursor.pointee.before &+ cursor.pointee.written
+    }
+
+    /// Whether more than `limit` bytes are unsent. The port's exact count decides, because the port
+    /// reports `outputDrained` by the same count.
+    @inline(__always)
+    mutating func isAbove(_ limit: Int, _ session: SessionHandle) -> Bool {
+        unsentCount(session) > limit && isSettledAbove(limit, session)
+    }
+
+    @inline(never)
+    private mutating func isSettledAbove(_ limit: Int, _ session: SessionHandle) -> Bool {
+        settle(session)
+        return unsentCount(session) > limit
+    }
+
+    // MARK: Write timeout
+
+    /// Returns the session cells that the next check for stalled output visits.
+    mutating func nextCellsToWatch(of cellCount: Int) -> Range<Int> {
+        writeWatch.nextSlice(of: cellCount)
+    }
+
+    /// Starts or continues to watch a session. Returns how long its output has made no progress.
+    mutating func watch(_ session: SessionHandle, unsent: Int, now: Instant) -> Duration {
+        session.pointee.flags.insert(.writeWatched)
+        return writeWatch.stall(
+            of: session.pointee.generation, unsent: unsent,
+            oldestDelivery: session.pointee.windows.outbound.base, now: now)
+    }
+
+    mutating func stopWatching(_ session: SessionHandle) {
+        guard session.pointee.flags.contains(.writeWatched) else { return }
+        session.pointee.flags.remove(.writeWatched)
+        writeWatch.remove(session.pointee.generation)
+    }
+}

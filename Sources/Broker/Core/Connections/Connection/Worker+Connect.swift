@@ -1,0 +1,366 @@
+import Base
+import Inbox
+import MQTT
+import NodeAPI
+import Policy
+
+/// From CONNECT to CONNACK: authentication, tenant checks, ownership of the client id, and the
+/// session.
+///
+/// ```
+///   handleConnect -> authenticate (asynchronous) -> admit -> the tenant's window
+///      -> claim (inbox leader) -> attach, if anything is stored or will be -> finishConnect
+/// ```
+/// A step that rejects the client does so before the next step begins, so a rejection has no side
+/// effects.
+extension Worker {
+    func handleConnect(_ packet: ConnectPacket, _ session: SessionHandle) {
+        session.pointee.windows = InflightWindows(
+            version: packet.version, isStored: false,
+            receiveMaximum: packet.properties.receiveMaximum)
+        session.pointee.packetSizeMax = packet.properties.maximumPacketSize ?? .max
+        if packet.cleanStart { session.pointee.flags.insert(.cleanStart) }
+        if packet.properties.requestProblemInformation {
+            session.pointee.flags.insert(.problemInformation)
+        }
+        guard admitConnect(session) else { return }
+        guard packet.hasUsableClientID else {
+            refuseConnect(
+                session, .clientIdentifierNotValid, .channel(.identifierRejected),
+                because: EventCause("an empty client id needs a clean session and MQTT 3.1.1 or 5"))
+            return
+        }
+        session.pointee.transition(.connectReceived)
+        authenticate(packet, session)
+    }
+
+    /// Rejects a CONNECT with a CONNACK that gives the reason, and closes the connection.
+    func refuseConnect(
+        _ session: SessionHandle, _ reasonCode: ReasonCode, _ event: Event, reason: String? = nil,
+        because cause: EventCause? = nil
+    ) {
+        writeConnack(session, session.pointee.windows.version, reasonCode, reason: reason)
+        closeConnection(session, event, because: cause ?? reason.map { EventCause($0) })
+    }
+
+    /// Checks the CONNECT of an authenticated client against its tenant's settings.
+    func admit(_ principal: Principal, _ session: SessionHandle) {
+        guard let packet = session.pointee.cold?.handshake.packet else { return }
+        guard tenants.admits(principal.tenant) else {
+            var cause = EventCause(
+                "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
+            if packet.namesTenant(of: principal) { cause.options += ["tenancy.fromUsername=true"] }
+            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
+            return
+        }
+        guard
+            tenants.hasRoom(for: principal.tenant),
+            let tenant = tenants.register(principal.tenant)
+        else {
+            refuseConnect(
+                session, .serverBusy,
+                .channel(.authError(reason: "too many tenants on this node")))
+            return
+        }
+        session.pointee.tenant = tenant
+        let clientID = packet.clientID.isEmpty ? random.makeClientID() : packet.clientID
+        guard let names = SessionNames(clientID: clientID, principal: Array(principal.user.utf8))
+        else {
+            refuseConnect(
+                session, .notAuthorized,
+                .channel(.authError(reason: "the user name is too long")))
+            return
+        }
+        sessions.setNames(names, of: session)
+        session.pointee.publisherHash = MessageRecord.publisherHash(
+            tenant: tenants.name(of: tenant), clientID: clientID)
+        reportDerivedTenant(principal, packet, session)
+        let settings = tenants[tenant].pointee.settings
+        let size = Int(session.pointee.cold?.handshake.packetSize ?? 0)
+        if let refusal = ConnectRefusal.check(packet, size: size, settings) {
+            if refusal.hasNoMQTT3Code, packet.version != .v5 {
+                // MQTT 3.x has no return code for a rejected will or an oversized packet
+                // [MQTT-3.2.2-6].
+                closeConnection(session, refusal.event, because: refusal.cause)
+                return
+            }
+            refuseConnect(
+                session, refusal.code, refusal.event, reason: refusal.cause.text,
+                because: refusal.cause)
+            return
+        }
+        guard loadPermissions(ClientIdentity(principal, session), session) else {
+            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
+            return
+        }
+        if session.pointee.access?.isAsked == true {
+            queryConnectPermission(session)
+        } else {
+            admitted(session)
+        }
+    }
+
+    /// Reports, once per tenant and worker, that a `/` in a user name has placed a client in a
+    /// separate tenant.
+    private func reportDerivedTenant(
+        _ principal: Principal, _ packet: ConnectPacket, _ session: SessionHandle
+    ) {
+        guard principal.tenant != .standard, packet.namesTenant(of: principal),
+            events.total(.tenantDerived, session.pointee.tenant) == 0,
+            !tenants.isKnown(principal.tenant)
+        else { return }
+        report(.tenantDerived, session) {
+            .session(
+                .tenantDerived(username: String(decoding: packet.username ?? [], as: UTF8.self)))
+        }
+    }
+
+    /// Continues a CONNECT after the access rules have allowed the client to connect.
+    func admitted(_ session: SessionHandle) {
+        guard let packet = session.pointee.cold?.handshake.packet else { return }
+        if overload.limits.redirectAbovePercent > 0, admin.redirects(packet, session) { return }
+        if let resource = tenants.takeConnection(session, now: now) {
+            refuseConnect(
+                session,
+                resource == .totalConnectPerSecond ? .connectionRateExceeded : .quotaExceeded,
+                .session(.outOfTenantResource(resource: resource)))
+            return
+        }
+        agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
+        if input.connecting.isOpen(session.pointee.tenant) { return claim(session) }
+        guard !input.connecting.isFull else {
+            return rejectAtAdmission(.serverBusy, .connectStorm, session)
+        }
+        session.pointee.transition(.claimSent)
+        pauseInput(session, for: .controlPacket)
+        // Only a read shows that the client has given up.
+        port.resumeInput(session.pointee.connection)
+        input.connecting.wait(session, now: now)
+    }
+
+    /// How long a listener should pause after a new connection, because the ranges are behind. A
+    /// single node needs no pause: it has no links, and its ranges run on the loops that accept.
+    package var acceptPause: Duration {
+        host.isClustered ? input.connecting.acceptPause(now: now) : .zero
+    }
+
+    /// Continues the CONNECTs that have waited for their tenant's window.
+    ///
+    /// One that has used up two thirds of its time is refused. In a long storm, every CONNECT would
+    /// otherwise start just before its timeout, and none would finish.
+    func resumeConnects() {
+        for _ in 0..<WorkerLimits.connectingMax {
+            guard let ref = input.connecting.next(now: now) else { return }
+            guard let session = find(ref) else { continue }
+            let waited = coldState(session).handshake.nanosecondsSinceRead(at: now)
+            let deadline = timers.deadline(of: session.pointee.timer) ?? .distantFuture
+            if deadline < now + .nanoseconds(waited / 2) {
+                rejectAtAdmission(.serverBusy, .connectStorm, session)
+            } else {
+                claim(session)
+            }
+        }
+    }
+
+    /// Negotiates the connection's parameters: the values that the client requested, within the
+    /// tenant's limits.
+    private func agree(
+        on packet: ConnectPacket, _ settings: TenantSettings, _ session: SessionHandle
+    ) {
+        guard let cold = session.pointee.cold else { return }
+        session.pointee.keepAlive = settings.keepAlive(requested: packet.keepAlive)
+        session.pointee.agreed.isBridge = packet.isBridge
+        cold.handshake.expirySeconds = packet.sessionExpirySeconds(within: settings)
+        let will = keptWill(packet.will, session)
+        cold.will.set(will, hasAssignedID: packet.clientID.isEmpty)
+        if packet.clientID.isEmpty { session.pointee.flags.insert(.hasAssignedID) }
+        dropDeniedWill(session)
+        cold.authentication.keepMethod(of: packet)
+        let isStored = cold.handshake.expirySeconds > 0
+        if isStored { session.pointee.flags.insert(.hasExpiry) }
+        let lasts = cold.handshake.expirySeconds >= RebalanceLimits.safeExpirySeconds
+        if lasts, !packet.clientID.isEmpty { session.pointee.flags.insert(.outlastsMove) }
+        session.pointee.agreed.clientReceiveMaximum = packet.properties.receiveMaximum
+        session.pointee.agreed.asksForExpiry = packet.properties.sessionExpiryInterval > 0
+        session.pointee.windows = InflightWindows(
+            version: packet.version, isStored: isStored,
+            receiveMaximum: min(
+                packet.properties.receiveMaximum, UInt16(clamping: settings.sendWindowMax)))
+        if packet.properties.topicAliasMaximum > 0, settings.topicAliasMax > 0 {
+            cold.outboundAliases = OutboundAliases(
+                clientMaximum: min(
+                    packet.properties.topicAliasMaximum, UInt16(clamping: settings.topicAliasMax)))
+            session.pointee.flags.insert(.hasAliases)
+        }
+    }
+
+    /// Drops a will whose topic is reserved. The client is still accepted, without a will.
+    private func keptWill(_ will: WillMessage?, _ session: SessionHandle) -> WillMessage? {
+        guard let will, ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+        else { return will }
+        dropWill(will, .invalidTopic, session)
+        return nil
+    }
+
+    // MARK: Ownership and persistent session
+
+    /// Requests ownership of the client id from the leader of its inbox range.
+    func claim(_ session: SessionHandle) {
+        session.pointee.transition(.claimSent)
+        pauseInput(session, for: .controlPacket)
+        // If the client gives up and moves to another node, this will must not be published. Only
+        // a read shows that, so the connection is read until more input arrives.
+        if host.isClustered, session.pointee.cold?.will.message != nil {
+            port.resumeInput(session.pointee.connection)
+        }
+        let name = sessionName(session)
+        if draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
+            return rejectAtAdmission(.serverUnavailable, DrainController.majorityStops, session)
+        }
+        if host.hasUnreachablePeers,
+            let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
+            host.clusterView.lacksQuorum(range)
+        {
+            let cause = EventCause("the range of this client id has no majority")
+            return rejectAtAdmission(.serverUnavailable, cause, session)
+        }
+        let settings = tenants[session.pointee.tenant].pointee.settings
+        let query = InboxQuery.claim(
+            ClaimQuery(
+                session: name, principal: session.pointee.principal, address: address,
+                connectionToken: session.token,
+                bindsPrincipal: settings.clientIDBoundToPrincipal,
+                sparesOwner: host.isClustered && sendBuffer.versions.active >= .isolation
+                    && session.pointee.cold?.handshake.isTakeover == false))
+        // A takeover waits for another connection, which says nothing about the load of the range.
+        let isTakeover = session.pointee.cold?.handshake.isTakeover == true
+        var charge =
+            isTakeover ? WindowCharge.none : input.connecting.charge(session.pointee.tenant)
+        let isSent = sendQuery(
+            .inbox, InboxKeys.routingKey(name), .claim(session.ref, name, charge),
+            query.encoded)
+        if !isSent {
+            input.connecting.release(&charge)
+            refuseConnect(
+                session, .serverBusy,
+                .disconnect(.inboxTransientError(reason: "claim refused")))
+        }
+    }
+
+    func claimed(_ response: ClaimResponse, _ session: SessionHandle) {
+        switch response.status {
+        case .ok: break
+        case .notAuthorised: return claimRefused(session)
+        case .repeated where host.isClustered && !coldState(session).handshake.isTakeover:
+            // A stalled node or link may have held this CONNECT until its client gave up, and the
+            // owner may be its next attempt. Reading shows whether the connection is still open.
+            coldState(session).handshake.isTakeover = true
+            port.resumeInput(session.pointee.connection)
+            return evictions.append(claimant: session.ref)
+        case .repeated:
+            // The query was resent, and the earlier copy is waiting for the current owner to leave.
+            // This response arrived in place of the real one, so claim again.
+            claim(session)
+            return
+        case .superseded, .malformed, .staleOwner, .noSession, .quotaExceeded,
+            .notLeader, .duplicate, .crowded, .keyReused:
+            refuseConnect(
+                session, .serverBusy,
+                .disconnect(.inboxTransientError(reason: "claim: \(response.status)")))
+            return
+        }
+        session.pointee.ownerEpoch = response.ownerEpoch
+        session.pointee.flags.insert(.owned)
+        guard admitUnderMemoryPressure(response.hasRecord, session) else { return }
+        guard let cold = session.pointee.cold else { return }
+        if session.pointee.windows.isStored || response.hasRecord || cold.will.message != nil
+            || isWanted(.disconnected, session.pointee.tenant)
+        {
+            attach(session, sentThrough: response.sentThrough)
+        } else {
+            finishConnect(session, sessionPresent: false)
+        }
+    }
+
+    /// Handles a claim for a client id that another user holds. That user's connection may have
+    /// just closed without the inbox knowing yet, so the claim is retried briefly before the client
+    /// is rejected.
+    private func claimRefused(_ session: SessionHandle) {
+        if coldState(session).handshake.retryClaim() {
+            _ = timers.schedule(
+                at: now + WorkerLimits.claimRetryAfter, token: session.token,
+                kind: TimerKind.claim.rawValue)
+            return
+        }
+        let text = "the client identifier belongs to another user"
+        refuseConnect(
+            session, .clientIdentifierNotValid, .channel(.identifierRejected), reason: text,
+            because: EventCause(
+                text + "; end its session to free it", "ClientIdBoundToPrincipal"))
+    }
+
+    // MARK: CONNACK
+
+    func finishConnect(_ session: SessionHandle, sessionPresent: Bool) {
+        guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
+        session.pointee.transition(.connectAccepted)
+        session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
+        let settings = tenants[session.pointee.tenant].pointee.settings
+        session.pointee.agreed.packetBytesMax = UInt32(clamping: settings.packetBytesMax)
+        session.pointee.setWindows(settings)
+        session.pointee.agreed.topicAliasMax = UInt16(clamping: settings.topicAliasMax)
+        port.setInputLimit(session.pointee.connection, settings.packetBytesMax)
+        var connack = ConnackPacket(sessionPresent: sessionPresent, reasonCode: .success)
+        if packet.version == .v5 {
+            connack.properties = packet.connackProperties(cold, settings, session)
+        }
+        metrics.sessionsLive &+= 1
+        metrics.latency.recordConnect(
+            nanoseconds: cold.handshake.nanosecondsSinceRead(at: now))
+        if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
+        if !sessionPresent { recordSessionStart(session) }
+        let limit = Int(session.pointee.packetSizeMax)
+        guard send(session, { connack.encode(packet.version, limit: limit, into: &$0) }) else {
+            closeConnection(
+                session,
+                .disconnect(.protocolViolation(statement: "CONNACK exceeds Maximum Packet Size")))
+            return
+        }
+        armKeepAlive(session)
+        armLoginExpiry(session)
+        raiseConnected(session, cleanStart: packet.cleanStart, sessionPresent: sessionPresent)
+        report(.clientConnected, session) {
+            .connection(
+                .clientConnected(
+                    sessionID: session.pointee.eventID, keepAlive: Int(session.pointee.keepAlive),
+                    cleanStart: packet.cleanStart,
+                    sessionPresent: sessionPresent, hasWill: cold.will.message != nil))
+        }
+        sessions.dropColdStateIfUnused(session)
+        // The tenant's settings may have changed since CONNECT arrived.
+        refreshSessionSettings(session)
+        resumeInput(session, from: .controlPacket)
+        if let reason = cold.handshake.deferredEviction(of: session.pointee.ownerEpoch),
+            session.pointee.phase == .live
+        {
+            evict(session, reason)
+        }
+    }
+
+}
+
+extension EventCause {
+    fileprivate static var connectStorm: EventCause {
+        EventCause("too many clients are connecting at once", "listeners.NAME.connectTimeout")
+    }
+}
+
+extension SeededRandom {
+    /// Generates an id for a client that sent none: 22 characters from the alphabet that every
+    /// server accepts.
+    fileprivate mutating func makeClientID() -> [UInt8] {
+        let alphabet = Array(
+            "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
+        return Array("apus-".utf8) + (0..<17).map { _ in alphabet[below(alphabet.count)] }
+    }
+}

@@ -1,0 +1,86 @@
+import Base
+import KV
+import NodeAPI
+import Policy
+
+/// Bans clients that disconnect too often.
+///
+/// ```
+///   the connection's worker --FlapReport--> the counting node --ban--> system range --> all nodes
+/// ```
+/// The client ID chooses the counting node, so it does not matter where the client connects. Counts
+/// are kept in memory, and may start again when a node that stores data joins or fails.
+extension AdminHandler {
+    /// Called when a connection ends.
+    @inline(__always)
+    func countDisconnect(_ session: SessionHandle, _ event: Event) {
+        guard session.pointee.phase == .live,
+            worker.tenants[session.pointee.tenant].pointee.settings.flappingDisconnects > 0
+        else { return }
+        sendFlapReport(session, event)
+    }
+
+    private func sendFlapReport(_ session: SessionHandle, _ event: Event) {
+        // A client that gives up on a node in trouble is not at fault.
+        guard case .disconnect(let end) = event, !session.pointee.flags.contains(.hasAssignedID),
+            worker.sendBuffer.versions.active >= .isolation, worker.draining.service == .serving,
+            worker.nodeLoad.pressure == .none, !worker.overload.isLate(at: worker.now)
+        else { return }
+        let isBound = worker.tenants[session.pointee.tenant].pointee.settings
+            .clientIDBoundToPrincipal
+        guard let report = FlapReport(worker.identity(session), endedBy: end, isIDBound: isBound)
+        else { return }
+        let registry = worker.host.nodeRegistry
+        let nodes = registry.alive.filter { registry[$0]?.role.storesData == true }
+        let node =
+            nodes.isEmpty || !worker.host.isClustered
+            ? worker.address.node : nodes[Int(session.pointee.publisherHash % UInt64(nodes.count))]
+        let counter = WorkerAddress(node: node, worker: WorkerIndex(0))
+        guard counter == worker.address || !worker.isCrowded(counter) else { return }
+        worker.sendBuffer.send(.flapping, to: counter) { report.encode(into: &$0) }
+    }
+
+    func receiveFlapReport(_ body: RawSpan) {
+        guard let report = try? FlapReport(body) else {
+            worker.metrics.damagedFrames &+= 1
+            return
+        }
+        let settings = worker.tenants.settings(for: report.tenant)
+        guard settings.flappingDisconnects > 0, !worker.isDraining,
+            let store = worker.options.configurationStore,
+            store.snapshot.ban(.client(report.clientID), in: report.tenant) == nil,
+            flaps.record(
+                body.withUnsafeBytes { worker.hash.hash($0) }, of: report.tenant,
+                limit: settings.flappingDisconnects,
+                window: .seconds(settings.flappingWindowSeconds), now: worker.now)
+        else { return }
+        let ban = report.ban(settings, at: worker.wallTime)
+        // The condition protects a ban that an operator has just made.
+        guard
+            store.snapshot.count(of: .ban, in: .only(report.tenant)) < StoredLimits.flappingBansMax,
+            let change = try? StoredChange.put(ban, if: .absent),
+            let growth = try? store.admit([change], isTenantKey: true)
+        else { return }
+        store.finish(growth)
+        let task = AdminTask(ticket: 0, step: .flappingBan(report))
+        _ = worker.propose(.system, NodeRegistryCommand.key, .admin(task)) {
+            SystemMachine.encode([change], into: &$0)
+        }
+    }
+
+    /// A ban that has failed is not retried: a client that keeps flapping causes the next one.
+    func flappingBanProposed(_ report: FlapReport, _ result: RawSpan) {
+        var reader = ByteReader(result)
+        guard case .applied? = try? StoredOutcome(result, &reader),
+            worker.tenants.hasRoom(for: report.tenant),
+            let tenant = worker.tenants.register(report.tenant)
+        else { return }
+        let seconds = worker.tenants[tenant].pointee.settings.flappingBanSeconds
+        let event = Event.session(.flappingBanned(seconds: seconds))
+        let record = worker.record(
+            tenant, Array(report.clientID.utf8), user: Array(report.origin.user.utf8),
+            because: event.standardCause
+        ) { event }
+        worker.events.report(event.kind, tenant) { record }
+    }
+}

@@ -1,0 +1,478 @@
+import Base
+import Dist
+import Inbox
+import MQTT
+import Policy
+import RangeModel
+
+/// Fans out a message according to its route plan. The work is grouped by destination, never by
+/// subscriber: local sessions get the message directly, each other worker gets one frame in this
+/// turn's mail, and persistent sessions get one command per range.
+extension Worker {
+    func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
+        recordDisted(&message, plan)
+        guard !plan.isEmpty else {
+            if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
+            finish(origin, .noMatchingSubscribers)
+            if case .outbox(let task) = origin { outboxFannedOut(task) }
+            return
+        }
+        var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
+        if case .outbox = origin { progress.waits = true }
+        progress.source = PublishSource(
+            plan: plan, publisher: message.publisherHash, tenant: message.tenant)
+        if isolation.plans.isObserving { isolation.plans.observe(message, plan, now: now) }
+        let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
+        let isDiskFull = mayStore && nodeLoad.isDiskFull
+        if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        var isQueued = false
+        if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
+            dropBeforeReceivers(.diskFull, message, 1)
+        } else if !plan.stored.isEmpty {
+            var receivers = StoredReceivers(
+                plan, publisherHash: message.publisherHash,
+                tenant: tenants.nameBytes(of: message.tenant)
+            )
+            isQueued =
+                plan.stored.count > fanOuts.stored.queueAbove
+                && queuesStored(&message, plan, receivers, &progress)
+            if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
+        }
+        for address in plan.addresses { send(&message, plan, to: address, &progress) }
+        if !plan.ownTokens.isEmpty, seenSources.take(origin),
+            deliverLocal(&message, plan.ownTokens) == .later, progress.waits, !origin.isWill
+        {
+            endNewestFanOut(.publish(track(&progress)))
+        }
+        if !plan.groups.isEmpty {
+            let most = tenants[message.tenant].pointee.settings.groupFanoutMax
+            for index in 0..<min(plan.groups.count, most) {
+                share(&message, plan, index, origin, &progress)
+            }
+            if plan.groups.count > most { shareBeyondLimit(most, &message, plan, &progress) }
+        }
+        if let delayed = cleanBackpressure.takeCurrent() {
+            if origin.isWill {
+                cleanBackpressure.seal(delayed, .nobody)
+            } else {
+                let tracker = track(&progress)
+                isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+                cleanBackpressure.seal(delayed, .publish(tracker))
+            }
+        }
+        if progress.tracker == nil { finish(origin, .success) }
+        if case .outbox(let task) = origin {
+            // The groups' inboxes may be in different ranges, and one client may be a member of
+            // several groups. A queued message has not proposed its inserts yet.
+            task.holdsLane = progress.tracker != nil && plan.hasSeveralUnorderedGroups
+            if isQueued { task.holdsLane = true }
+            if !task.holdsLane { outboxFannedOut(task) }
+        }
+    }
+
+    // MARK: Local sessions
+
+    /// Delivers to the sessions of this worker that subscribe to the filters in `tokens`. Delivery
+    /// is immediate, or in slices if there are many receivers.
+    @discardableResult
+    func deliverLocal(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
+    ) -> FanOutVerdict {
+        frames.removeAll()
+        recordDelivered(message.tenant, tokens.count)
+        if tokens.count == 1 {
+            let subscribers = filters.subscribers(FilterToken(tokens[0]))
+            if subscribers.count > sliceAbove {
+                let verdict = sliceIfNeeded(&message, tokens, subscribers)
+                if verdict != .now { return verdict }
+            }
+            isFanOut = subscribers.count > 1
+            deliverAll(&message, subscribers)
+        } else {
+            let verdict = deliverMerged(&message, tokens)
+            if verdict != .now { return verdict }
+        }
+        isFanOut = false
+        return .now
+    }
+
+    /// The caller must have set `isFanOut` to whether there is more than one receiver.
+    @inline(__always)
+    func deliverAll(
+        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
+    ) {
+        let isShared = isFanOut || message.original.variant >= 0
+        let isPlain = message.expirySeconds == nil && message.retainVersion == 0
+        if isShared, isPlain, !authorizations.isReauthorizing, !tenants.isAnyDebugged {
+            deliverCopies(&message, subscribers)
+        } else {
+            for subscriber in subscribers { deliver(&message, to: subscriber) }
+        }
+    }
+
+    /// Copies the message's frame to each receiver that needs no individual handling. The other
+    /// receivers take the general delivery path.
+    private func deliverCopies(
+        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
+    ) {
+        let isSmall = message.payload.count < WorkerLimits.sharedPayloadMin
+        var frame = BorrowedFrame()
+        var copied = 0
+        var copiedBytes = 0
+        for subscriber in subscribers {
+            let session = sessions[subscriber.session]
+            let options = SubscriptionOptions(rawValue: subscriber.options)
+            let qos = min(message.qos, options.maximumQoS)
+            guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
+                subscriber.subscriptionID == 0
+            else {
+                deliver(&message, to: subscriber)
+                // `deliver` may have moved the cached frames in memory.
+                frame.variant = -1
+                continue
+            }
+            let retain = options.retainAsPublished && message.retain
+            let variant = FrameCache.variant(session.pointee.windows.version, qos, retain: retain)
+            if variant != frame.variant {
+                let delivery = Delivery(
+                    qos: qos, retain: retain, subscriptionIDs: SubscriptionIDs())
+                frame = locateFrame(variant, &message, delivery, nil, session)
+            }
+            guard frame.count <= Int(session.pointee.packetSizeMax) else {
+                dropOversize(message, session)
+                continue
+            }
+            frame.copy(to: output.reserve(frame.count, session))
+            output.wrote(frame.count, session)
+            copied &+= 1
+            copiedBytes &+= frame.count
+            checkOutput(session)
+        }
+        metrics.publishesOut &+= UInt64(copied)
+        metrics.bytesOut &+= UInt64(copiedBytes)
+        metrics.latency.recordDeliveries(copied, publishedAt: message.publishedAt, now: messageTime)
+        events.count(.qos0Pushed, message.tenant, by: copied)
+    }
+
+    @inline(__always)
+    private func deliver(_ message: inout Message, to subscriber: Subscriber) {
+        let options = SubscriptionOptions(rawValue: subscriber.options)
+        if options.noLocal,
+            sessions[subscriber.session].pointee.publisherHash == message.publisherHash
+        {
+            return
+        }
+        let delivery = Delivery(
+            qos: min(message.qos, options.maximumQoS),
+            retain: options.retainAsPublished && message.retain,
+            subscriptionIDs: SubscriptionIDs(one: subscriber.subscriptionID))
+        deliver(&message, delivery, to: sessions[subscriber.session])
+    }
+
+    /// Delivers a message that matches several filters. A session that subscribes to more than one
+    /// of them gets one copy, with the highest QoS and all subscription identifiers [MQTT-3.3.4-2]
+    /// to [MQTT-3.3.4-4].
+    private func deliverMerged(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
+    ) -> FanOutVerdict {
+        merging.begin()
+        for token in tokens {
+            for subscriber in filters.subscribers(FilterToken(token)) {
+                let session = sessions[subscriber.session]
+                let options = SubscriptionOptions(rawValue: subscriber.options)
+                if options.noLocal, session.pointee.publisherHash == message.publisherHash {
+                    continue
+                }
+                merging.add(
+                    subscriber.session, &session.pointee.mergeStamp, &session.pointee.mergeIndex,
+                    options, subscriber.subscriptionID)
+            }
+        }
+        if merging.count > sliceAbove {
+            let verdict = sliceMergedIfNeeded(&message, tokens)
+            if verdict != .now { return verdict }
+        }
+        isFanOut = merging.count > 1
+        for position in 0..<merging.count {
+            let entry = merging[position]
+            let delivery = Delivery(
+                qos: min(message.qos, entry.maximumQoS),
+                retain: entry.retainAsPublished && message.retain,
+                subscriptionIDs: merging.subscriptionIDs(entry))
+            deliver(&message, delivery, to: sessions[entry.session])
+            delivery.subscriptionIDs.free()
+        }
+        return .now
+    }
+
+    // MARK: Other workers
+
+    /// ```
+    ///   delivery:      flags u8 (`DeliveryFlags`) | tokens u16 | token u64 ... | record
+    ///   deliveryDone:  count u32: acknowledges that many deliveries, in the order sent
+    /// ```
+    private func send(
+        _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
+        _ progress: inout FanOutProgress
+    ) {
+        if cluster.isLost(address.address.node) { return }
+        let tokens = plan.otherTokens
+        var first = Int(address.firstToken)
+        let end = first + Int(address.tokenCount)
+        while first < end {
+            let next = min(end, first + Int(UInt16.max))
+            // All frames of a message have the same outbox source, so only the first frame carries
+            // it and is deduplicated by it.
+            sendTokens(
+                &message, UnsafeBufferPointer(rebasing: tokens[first..<next]), to: address.address,
+                isFirst: first == Int(address.firstToken), &progress)
+            first = next
+        }
+    }
+
+    private func sendTokens(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress,
+        isFirst: Bool, _ progress: inout FanOutProgress
+    ) {
+        if !progress.waits, isCrowded(address) {
+            dropBeforeReceivers(.mailboxFull, message, tokens.count)
+            return
+        }
+        var source: OutboxSource?
+        if isFirst, case .outbox(let task) = progress.origin { source = task.source }
+        sendDelivery(
+            tokens, to: address, flags: source == nil ? [] : .hasSource, count: 1, &progress
+        ) {
+            source?.encode(into: &$0)
+            message.appendRecord(into: &$0)
+        }
+    }
+
+    /// Sends one mail frame for `count` messages. `write` appends the bytes that follow the tokens.
+    /// `message` is returned to its shared group if the destination node dies before acknowledging.
+    @inline(__always)
+    func sendDelivery(
+        _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress, flags: DeliveryFlags,
+        count: Int,
+        _ progress: inout FanOutProgress, returning message: GroupReturn? = nil,
+        _ write: (inout ByteWriter) -> Void
+    ) {
+        metrics.deliveriesSent &+= UInt64(count)
+        let block = sendBuffer.block(to: address)
+        let start = block.bytes.count
+        block.bytes.append(bigEndian: UInt32(0))
+        block.bytes.append(MessageKind.delivery.rawValue)
+        block.bytes.append((progress.waits ? flags.union(.acknowledge) : flags).rawValue)
+        block.bytes.append(bigEndian: UInt16(truncatingIfNeeded: tokens.count))
+        for token in tokens { block.bytes.append(bigEndian: token) }
+        write(&block.bytes)
+        let size = block.bytes.count - start - 4
+        block.bytes.patch(bigEndian: UInt32(size), at: start)
+        block.hasDeliveries = true
+        block.uncheckedBytesLeft &-= size
+        if block.uncheckedBytesLeft < 0 { pauseIfMailBehind(block, size: size) }
+        guard progress.waits else { return }
+        if let message {
+            awaited.append(track(&progress), to: address, returning: message)
+        } else {
+            awaited.append(track(&progress, count), to: address, count)
+        }
+    }
+
+    /// Counts and reports a message that is dropped before it reaches its receivers, such as QoS 0
+    /// for a worker that is not keeping up.
+    func dropBeforeReceivers(
+        _ reason: DropReason, _ message: borrowing Message, _ count: Int
+    ) {
+        let name = message.topicName
+        let qos = Int(message.qos.rawValue)
+        let publisher = message.publisher
+        let tenant = message.tenant
+        let client = message.publisherHash
+        countDrop(reason, kind: .messageDropped, tenant, count: count, client: client) {
+            let topic = String(decoding: name, as: UTF8.self)
+            return record(tenant, [UInt8](publisher)) {
+                .session(.messageDropped(topic: topic, qos: qos, reason: reason))
+            }
+        }
+    }
+
+    /// Returns the tenant of these filters in this worker's filter table, or nil if none of them
+    /// has a subscriber left.
+    func tenant(ofTokens tokens: UnsafeBufferPointer<UInt64>) -> TenantSlot? {
+        for token in tokens {
+            if let tenant = filters.tenant(of: FilterToken(token)) {
+                return TenantSlot(Int32(bitPattern: tenant))
+            }
+        }
+        return nil
+    }
+
+    func receiveDelivery(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        do throws(ByteShortage) {
+            let flags = DeliveryFlags(rawValue: try reader.readUInt8(body))
+            let count = Int(try reader.readUInt16(body))
+            let tokens = try reader.take(count * 8)
+            metrics.deliveriesReceived &+= 1
+            if flags.contains(.groupMember), count == 1 {
+                let token = body.unsafeLoadUnaligned(
+                    fromByteOffset: Int(tokens.offset), as: UInt64.self)
+                try receiveSharedDelivery(
+                    body, &reader, UInt64(bigEndian: token),
+                    isAwaited: flags.contains(.acknowledge), from: sender)
+                return
+            }
+            var isNew = true
+            if flags.contains(.hasSource) {
+                isNew = seenSources.take(try OutboxSource(body, &reader))
+            }
+            if !isNew {
+                if flags.contains(.acknowledge) { awaited.countReceived(from: sender) }
+                return
+            }
+            if !flags.contains(.batch) {
+                try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+            }
+            body.withUnsafeBytes { bytes in
+                let rest = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
+                withTokens(bytes, tokens, count) {
+                    receive(rest, flags, $0, from: sender)
+                }
+            }
+        } catch {
+            metrics.damagedFrames &+= 1
+        }
+    }
+
+    /// Validates a record from another node. A record that this process wrote needs no validation.
+    func checkRecord(_ bytes: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
+        if sender.node != address.node, !Message.isRecord(bytes) { throw ByteShortage() }
+    }
+
+    private func receive(
+        _ rest: UnsafeRawBufferPointer, _ flags: DeliveryFlags,
+        _ tokens: UnsafeBufferPointer<UInt64>, from sender: WorkerAddress
+    ) {
+        let isAwaited = flags.contains(.acknowledge)
+        if flags.contains(.batch) {
+            let isOwn = sender.node == address.node
+            guard
+                let batch = isOwn ? EncodedPublishBatch(rest) : EncodedPublishBatch(foreign: rest),
+                !tokens.isEmpty
+            else {
+                metrics.damagedFrames &+= 1
+                return
+            }
+            return receiveBatch(batch, tokens, isAwaited: isAwaited, from: sender)
+        }
+        var verdict = FanOutVerdict.now
+        if let tenant = tenant(ofTokens: tokens) {
+            var message = Message(record: rest, tenant: tenant)
+            verdict = deliverLocal(&message, tokens)
+        }
+        if isAwaited { acknowledgeDelivery(verdict, to: sender) }
+    }
+
+    func acknowledgeDelivery(_ verdict: FanOutVerdict, to sender: WorkerAddress) {
+        if verdict == .later {
+            endNewestFanOut(deferResponse(to: sender))
+        } else if let delayed = cleanBackpressure.takeCurrent() {
+            cleanBackpressure.seal(delayed, deferResponse(to: sender))
+        } else {
+            awaited.countReceived(from: sender)
+        }
+    }
+
+    private func withTokens(
+        _ bytes: UnsafeRawBufferPointer, _ range: ByteRange, _ count: Int,
+        _ body: (UnsafeBufferPointer<UInt64>) -> Void
+    ) {
+        withUnsafeTemporaryAllocation(of: UInt64.self, capacity: count) { tokens in
+            for index in 0..<count {
+                tokens[index] = UInt64(
+                    bigEndian: bytes.loadUnaligned(
+                        fromByteOffset: Int(range.offset) + index * 8, as: UInt64.self))
+            }
+            body(UnsafeBufferPointer(tokens))
+        }
+    }
+
+    /// Called at the end of the turn. Reports to each sender how many of its deliveries have
+    /// reached their sessions' queues.
+    func sendDeliveryDone() {
+        awaited.forEachReceived { position, count in
+            sendBuffer.send(.deliveryDone, to: position) { $0.append(bigEndian: count) }
+        }
+    }
+
+    func receiveDeliveryDone(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        guard let count = try? reader.readUInt32(body) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        for _ in 0..<count {
+            guard let tracker = awaited.removeFirst(from: sender) else { return }
+            fanOutLegDone(tracker)
+        }
+    }
+
+    // MARK: Tracking responses
+
+    /// Makes the publish wait for `count` more responses from a receiver group. Creates the tracker
+    /// on first use.
+    func track(_ progress: inout FanOutProgress, _ count: Int = 1) -> TrackerRef {
+        if let tracker = progress.tracker {
+            trackers.addLegs(count, to: tracker)
+            return tracker
+        }
+        let tracker = trackers.open(progress.origin, progress.source, legs: count)
+        progress.tracker = tracker
+        return tracker
+    }
+
+    func fanOutLegDone(_ tracker: TrackerRef) {
+        guard let done = trackers.finishLeg(of: tracker) else { return }
+        if done.delayedPlan != 0 { isolation.plans.endDelay(done.delayedPlan, now: now) }
+        // Once others have moved on, a backlog that grew offline must not delay them on its return.
+        if done.missedBy != 0, let full = isolation.takeBypassed(by: done) {
+            _ = charge(full.key, clientID: full.clientID, hasBudget: false)
+        }
+        finish(done.origin, done.outcome)
+    }
+
+    /// Records that a receiver group failed to store the message. The publish must not be
+    /// acknowledged as successful.
+    func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
+        trackers.recordLegFailure(outcome, of: tracker)
+        fanOutLegDone(tracker)
+    }
+}
+
+/// Flags that describe the body of a `MessageKind.delivery` frame.
+struct DeliveryFlags: OptionSet {
+    let rawValue: UInt8
+    static let acknowledge = DeliveryFlags(rawValue: 1)
+    /// The delivery is for one member of a shared group; see Worker+Share.
+    static let groupMember = DeliveryFlags(rawValue: 2)
+    /// The delivery holds a batch of messages; see `Worker+PublishBatch`.
+    static let batch = DeliveryFlags(rawValue: 4)
+    /// An `OutboxSource` precedes the record.
+    static let hasSource = DeliveryFlags(rawValue: 8)
+}
+
+/// The fan-out state of a publish: whether it waits for its receiver groups, and its tracker once a
+/// response is pending.
+struct FanOutProgress {
+    let origin: PublishOrigin
+    /// True for QoS 1 and 2: every receiver group must respond.
+    var waits: Bool
+    var tracker: TrackerRef?
+    var source: PublishSource?
+
+    init(origin: PublishOrigin, waits: Bool) {
+        self.origin = origin
+        self.waits = waits
+    }
+}

@@ -1,0 +1,68 @@
+import Base
+import Inbox
+import NodeAPI
+import Policy
+
+/// Publishes with an idempotency key.
+///
+/// ```
+///   publishOnce ──> inbox range: key and message in one commit ──> fan-out from the outbox
+///   publishState ─> pending, complete or refused by a full queue
+/// ```
+/// The key alone selects the outbox, so a retry at any node reaches the record that has the key.
+extension AdminHandler {
+    func publishOnce(
+        _ publish: AdminPublish, key: [UInt8], fingerprint: UInt64, _ ticket: UInt64
+    ) {
+        guard let tenant = admit(publish, ticket) else { return }
+        guard !worker.nodeLoad.isDiskFull else { return respond(ticket, .refused(.storageFull)) }
+        var record: [UInt8] = []
+        withMessage(publish.message, tenant) { record = [UInt8]($0.record().bytes) }
+        let outbox = Self.outbox(publish.tenant, key)
+        var command = OutboxPublishCommand(publisher: outbox, idempotencyKey: key, record: record)
+        command.fingerprint = fingerprint
+        propose(.outboxPublish(command), at: InboxKeys.routingKey(outbox), .publishOnce, ticket)
+    }
+
+    func keyedPublishStored(_ ticket: UInt64, _ result: RawSpan) {
+        let outcomes: [InboxStatus: AdminKeyedOutcome] = [
+            .ok: .stored, .duplicate: .duplicate, .keyReused: .keyReused, .quotaExceeded: .keysFull,
+        ]
+        let outcome = OutboxPutResult.decode(result.array)?.items.first.flatMap {
+            outcomes[$0.status]
+        }
+        respond(ticket, outcome.map { .data(.keyed($0)) } ?? .refused(.unknown))
+    }
+
+    func queryPublishState(_ tenant: TenantName, key: [UInt8], _ ticket: UInt64) {
+        let outbox = Self.outbox(tenant, key)
+        sendQuery(
+            .keyedPublish(outbox, key: key), at: InboxKeys.routingKey(outbox), .publishState, ticket
+        )
+    }
+
+    func publishStateShown(_ ticket: UInt64, _ result: RawSpan) {
+        switch KeyedPublishState.decode(result.array) {
+        case .pending: respond(ticket, .data(.keyed(.pending)))
+        case .complete: respond(ticket, .data(.keyed(.complete)))
+        case .queueFull: respond(ticket, .data(.keyed(.queueFull)))
+        case nil: respond(ticket, .refused(.unknown))
+        }
+    }
+
+    /// One of a tenant's 256 outboxes for keyed publishes. The choice is part of the stored format.
+    private static func outbox(_ tenant: TenantName, _ key: [UInt8]) -> SessionName {
+        let number = UInt8(truncatingIfNeeded: BucketHash.hash(key))
+        return SessionName(
+            tenant: tenant.bytes, clientID: InboxKeys.publisherID(Array("api-\(number)".utf8)))
+    }
+}
+
+extension AdminMessage {
+    /// A hash of the topic, the payload and all options, which is the same on every node.
+    package var fingerprint: UInt64 {
+        var writer = ByteWriter(capacity: 128 + payload.count)
+        encode(into: &writer)
+        return BucketHash.hash(writer.bytes)
+    }
+}

@@ -1,0 +1,181 @@
+import Base
+import Dist
+import Inbox
+import NodeAPI
+import Policy
+import Retain
+
+/// Health and metrics of the worker. They are computed on request, not kept up to date.
+extension AdminHandler {
+    var health: WorkerHealth {
+        var health = WorkerHealth(worker: worker.address.worker)
+        health.isDraining =
+            worker.isDraining || worker.host.nodeRegistry[worker.address.node]?.isLeaving == true
+        health.isOutOfService = worker.draining.isOutOfService
+        health.toleratedFailures = toleratedFailures
+        health.isLate = worker.overload.isLate(at: worker.now)
+        health.isShortOfMemory = worker.nodeLoad.pressure != .none
+        health.leaderless = worker.leaderless.prefix(100).map { $0 }
+        health.obstacles = worker.obstacles
+        health.isDiskFull = worker.nodeLoad.isDiskFull
+        health.isShedding = isShedding
+        health.view = worker.host.clusterView
+        return health
+    }
+
+    var snapshot: MetricsSnapshot {
+        var snapshot = MetricsSnapshot(worker: worker.address.worker)
+        fillWork(&snapshot)
+        fillNode(&snapshot)
+        fillRanges(&snapshot)
+        fillVerification(&snapshot)
+        fillMemory(&snapshot)
+        worker.port.fill(&snapshot)
+        fillTenants(&snapshot)
+        return snapshot
+    }
+
+    private func fillWork(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.connectionsAccepted] = worker.metrics.connectionsAccepted
+        snapshot[.connectionsClosed] = worker.metrics.connectionsClosed
+        snapshot[.connectionsOpen] = UInt64(worker.sessions.count)
+        snapshot[.sessionsLive] = worker.metrics.sessionsLive
+        snapshot[.storedSessionsAttached] = worker.metrics.storedLive
+        snapshot[.subscriptions] = worker.metrics.subscriptions
+        snapshot[.packetsIn] = worker.metrics.packetsIn
+        snapshot[.packetsOut] = worker.metrics.packetsOut
+        snapshot[.badPackets] = worker.metrics.badPackets
+        snapshot[.publishesIn] = worker.metrics.publishesIn
+        snapshot[.publishesOut] = worker.metrics.publishesOut
+        snapshot[.publishBytesOut] = worker.metrics.bytesOut
+        snapshot[.unmatched] = worker.metrics.unmatched
+        snapshot[.queued] = worker.metrics.queued
+        snapshot[.parked] = worker.metrics.parked
+        snapshot[.parkedBytes] = UInt64(worker.parking.byteCount)
+        snapshot[.strayAcknowledgements] = worker.metrics.strayAcknowledgements
+        snapshot[.deliveriesSent] = worker.metrics.deliveriesSent
+        snapshot[.deliveriesReceived] = worker.metrics.deliveriesReceived
+        snapshot[.deliveriesLost] = worker.metrics.deliveriesLost &+ worker.host.metrics.qos0Lost
+        snapshot[.publishesStale] = worker.metrics.publishesStale
+        snapshot[.groupPushes] = worker.metrics.groupPushes
+        snapshot[.staleRoutes] = worker.metrics.staleRoutes
+        snapshot[.insertsRefused] = worker.metrics.insertsRefused
+        snapshot[.routesLeftBehind] = worker.metrics.routesLeftBehind
+        snapshot[.outcomesUnknown] = worker.metrics.outcomesUnknown
+        snapshot[.damagedFrames] = worker.metrics.damagedFrames
+        snapshot[.retainedSet] = worker.metrics.retainedSet
+        snapshot[.publishesOpen] = UInt64(worker.trackers.count)
+        snapshot[.operationsOpen] = UInt64(worker.operations.count)
+        snapshot[.routeQueriesOpen] = UInt64(worker.routing.openQueryCount)
+        snapshot[.eventsOverflowed] = UInt64(worker.events.discardedCount)
+        snapshot[.adminRequests] = worker.metrics.adminRequests
+        snapshot[.connectsShed] = worker.metrics.connectsShed
+        snapshot[.clientsShed] = worker.metrics.clientsShed
+        snapshot[.lateTurns] = worker.metrics.lateTurns
+    }
+
+    private func fillNode(_ snapshot: inout MetricsSnapshot) {
+        snapshot[latency: .puback] = worker.metrics.latency.puback
+        snapshot[latency: .connect] = worker.metrics.latency.connect
+        snapshot[latency: .delivery] = worker.metrics.latency.delivery
+        snapshot[latency: .loopTurn] = worker.metrics.latency.turn
+        snapshot[.queuedBytes] = UInt64(clamping: worker.tenants.queuedBytes)
+        guard worker.address.worker == WorkerIndex(0) else { return }
+        let nodes = nodeList
+        snapshot[.nodes] = UInt64(nodes.count)
+        snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable && !$0.isJoining })
+        snapshot[.frontNodes] = UInt64(nodes.count { $0.role == .front && !$0.isJoining })
+        snapshot[.storeNodes] = UInt64(nodes.count { $0.role == .store })
+        snapshot[.diskFree] = worker.nodeLoad.diskFree
+        snapshot[.diskTotal] = worker.nodeLoad.diskTotal
+        snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0
+        snapshot[.memoryUsed] = UInt64(worker.nodeLoad.memory)
+        snapshot[.memoryLimit] = UInt64(clamping: worker.limits.memory)
+    }
+
+    private func fillRanges(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.rangesWithoutLeader] = UInt64(worker.leaderless.count)
+        snapshot[.toleratedFailures] = UInt64(toleratedFailures)
+        let progress = worker.host.replicaProgress
+        worker.host.forEachMachine { descriptor, machine in
+            var replica = MetricsSnapshot.Replica(
+                range: descriptor.id, isLeader: progress[descriptor.id]?.isLeader ?? false,
+                logIndex: progress[descriptor.id]?.logIndex ?? 0, size: machine.size)
+            if descriptor.leader == worker.address { snapshot[.rangesLed] += 1 }
+            snapshot[.rangeTerms] &+= descriptor.leaderTerm
+            if let inbox = machine as? InboxMachine {
+                replica[.storedSessions] = inbox.storedSessions
+                replica[.storedSubscriptions] = inbox.subscriptionTotal
+                replica[.storedMessages] = inbox.queueTotals.messages
+                replica[.storedMessageBytes] = inbox.queueTotals.bytes
+            } else if let retain = machine as? RetainMachine {
+                replica[.retainedTopics] = UInt64(retain.topicCount)
+                snapshot[.retainedBytes] += UInt64(retain.byteCount)
+            }
+            for metric in MetricTable.replicated { snapshot[metric] += replica[metric] }
+            snapshot.replicas.append(replica)
+        }
+    }
+
+    private func fillTenants(_ snapshot: inout MetricsSnapshot) {
+        let totals = worker.events.totals(of: worker.tenants)
+        for index in 0..<Int32(worker.tenants.count) {
+            let record = worker.tenants[TenantSlot(index)]
+            var tenant = MetricsSnapshot.Tenant(name: record.pointee.name.text)
+            tenant.connections = UInt64(record.pointee.account.used(.totalConnections))
+            tenant.bytesIn = worker.sessions.received.byTenant[Int(index)]
+            tenant.bytesOut = worker.output.sent.byTenant[Int(index)]
+            tenant.quotas = Self.quotas(of: record)
+            if let row = totals.tenants[record.pointee.name] {
+                tenant.events = Self.counted(row.events)
+                tenant.drops = Self.counted(row.drops)
+            }
+            if snapshot.tenants.count < NodeRequestLimits.tenantsInMetrics {
+                snapshot.tenants.append(tenant)
+            } else {
+                snapshot.hide(tenant)
+            }
+        }
+    }
+
+    private static func quotas(
+        of tenant: UnsafeMutablePointer<TenantRecord>
+    ) -> [MetricsSnapshot.Quota] {
+        ResourceType.allCases.compactMap { resource in
+            let limit = resource.limit(tenant.pointee.settings)
+            guard limit > 0, !resource.isRate else { return nil }
+            return MetricsSnapshot.Quota(
+                resource: resource, used: UInt64(tenant.pointee.account.used(resource)),
+                limit: UInt64(limit))
+        }
+    }
+
+    private static func counted(_ values: [UInt64]) -> [UInt8: UInt64] {
+        var counts: [UInt8: UInt64] = [:]
+        for (index, value) in values.enumerated() where value > 0 { counts[UInt8(index)] = value }
+        return counts
+    }
+
+    private func fillMemory(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.memorySessions] = UInt64(worker.sessions.byteCount)
+        snapshot[.memoryNames] = UInt64(clamping: worker.sessions.nameBytes)
+        snapshot[.memoryColdStates] =
+            UInt64(clamping: worker.sessions.coldStateBytes)
+            + worker.metrics.storedLive * UInt64(StoredState.byteCount)
+        snapshot[.memoryTimers] = UInt64(worker.timers.byteCount)
+        snapshot[.memorySubscriptions] = UInt64(worker.filters.byteCount)
+        snapshot[.memoryRouteCache] = UInt64(worker.routing.cacheBytes)
+        snapshot[.memoryPublishes] = UInt64(
+            worker.trackers.byteCount + worker.operations.byteCount + worker.parking.byteCount)
+        worker.host.forEachMachine { _, machine in
+            if let inbox = machine as? InboxMachine {
+                snapshot[.memoryOwners] += UInt64(inbox.ownerBytes)
+                snapshot[.memoryStoredSessions] += UInt64(inbox.recordBytes)
+            } else if let retain = machine as? RetainMachine {
+                snapshot[.memoryRetained] += UInt64(retain.byteCount)
+            } else if let dist = machine as? DistMachine {
+                snapshot[.memoryRoutes] += UInt64(dist.byteCount)
+            }
+        }
+    }
+}

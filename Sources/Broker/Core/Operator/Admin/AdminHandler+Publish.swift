@@ -1,0 +1,77 @@
+import Base
+import MQTT
+import NodeAPI
+import Policy
+
+/// Messages that are published through the HTTP API.
+extension AdminHandler {
+    func publish(_ publish: AdminPublish, _ ticket: UInt64) {
+        guard failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
+        guard let tenant = admit(publish, ticket) else { return }
+        withMessage(publish.message, tenant) { message in
+            worker.publish(&message, .admin(ticket))
+        }
+    }
+
+    /// Returns the tenant if the message may be published. Otherwise fails the request.
+    func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
+        func refuse(_ failure: AdminFailure) -> TenantSlot? {
+            if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
+                failedBatches.insert(ticket)
+            }
+            respond(ticket, .refused(failure))
+            return nil
+        }
+        guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
+        // A draining node still publishes the events about the clients that it disconnects.
+        if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
+        guard worker.nodeLoad.pressure != .over,
+            let tenant = worker.tenants.register(publish.tenant)
+        else { return refuse(.busy) }
+        let settings = worker.tenants[tenant].pointee.settings
+        if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {
+            return refuse(fault)
+        }
+        return tenant
+    }
+
+    func withMessage(
+        _ source: AdminMessage, _ tenant: TenantSlot, _ body: (inout Message) -> Void
+    ) {
+        var topic = ByteWriter(capacity: source.topic.count + 2)
+        topic.append(lengthPrefixed16: source.topic)
+        let hash = MessageRecord.publisherHash(
+            tenant: worker.tenants.name(of: tenant), clientID: source.publisher)
+        source.properties.encoded.withUnsafeBytes { properties in
+            source.payload.withUnsafeBytes { payload in
+                worker.tenants.name(of: tenant).withUnsafeBytes { tenantName in
+                    source.publisher.withUnsafeBytes { publisher in
+                        var message = Message(
+                            topic: topic.bytes, forwarded: properties, payload: payload,
+                            qos: source.qos, retain: source.retain, tenant: tenant,
+                            publisherHash: hash, publishedAt: worker.messageTime,
+                            expirySeconds: source.expirySeconds, tenantName: tenantName,
+                            publisher: publisher)
+                        body(&message)
+                    }
+                }
+            }
+        }
+    }
+
+    func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
+        if outcome.isRepeatedByClient { failedBatches.insert(ticket) }
+        switch outcome {
+        case .success: respond(ticket, .published(.delivered))
+        case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))
+        case .refused(.quotaExceeded) where worker.nodeLoad.isDiskFull:
+            respond(ticket, .refused(.storageFull))
+        case .queueFull where ConnectorTicket.matches(ticket):
+            // A source that retried for an ordinary subscriber would repeat it for all others.
+            respond(ticket, .published(.delivered))
+        case .refused, .queueFull:
+            respond(ticket, .published(.refused(outcome.reasonCode)))
+        case .unknown: respond(ticket, .refused(.unknown))
+        }
+    }
+}

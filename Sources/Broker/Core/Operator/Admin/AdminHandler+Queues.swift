@@ -1,0 +1,84 @@
+import Base
+import Inbox
+import MQTT
+import NodeAPI
+
+/// Lists shared groups, and reads the messages in a queue without changing it.
+extension AdminHandler {
+    func listGroups(_ list: AdminList, _ ticket: UInt64) {
+        guard let cursor = AdminCursor(list.cursor) else {
+            return respond(ticket, .refused(.malformed))
+        }
+        let query = ListQuery(
+            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.limit))
+        sendQuery(.groups(query), at: cursor.position, .groups, ticket)
+    }
+
+    func groupsListed(_ ticket: UInt64, _ result: RawSpan) {
+        guard let response = GroupsResponse.decode(result.array) else {
+            return respond(ticket, .refused(.unavailable))
+        }
+        let cursor = response.cursor.isEmpty ? [] : AdminCursor(position: response.cursor).encoded
+        respond(ticket, .data(.groups(response.groups.map(AdminGroup.init), cursor: cursor)))
+    }
+
+    func peekStored(_ list: AdminList, isGroup: Bool, _ ticket: UInt64) {
+        guard let first = Self.position(list.cursor) else {
+            return respond(ticket, .refused(.malformed))
+        }
+        // A client ID that starts with a zero byte names an internal record, not a session.
+        let name =
+            isGroup
+            ? SharedName(list.pattern)?.inbox(list.tenant.bytes)
+            : SessionName(tenant: list.tenant.bytes, clientID: list.pattern)
+        guard let name, name.clientID.count <= UInt16.max, list.pattern.first != 0 else {
+            return respond(ticket, .refused(.notFound))
+        }
+        sendQuery(
+            .peek(name, from: first, limit: UInt32(list.limit)), at: InboxKeys.routingKey(name),
+            .queue, ticket)
+    }
+
+    func queuePeeked(_ ticket: UInt64, _ result: RawSpan) {
+        let bytes = result.array
+        guard let response = PeekResponse.decode(bytes) else {
+            let isAbsent = InboxResult.status(of: bytes) == .noSession
+            return respond(ticket, .refused(isAbsent ? .notFound : .busy))
+        }
+        let messages = response.messages.map(AdminQueuedMessage.init)
+        respond(ticket, .data(.queue(messages, cursor: Self.cursor(response.next))))
+    }
+
+    /// The cursor counts messages from the front, because this queue has no sequence numbers.
+    func peekConnection(_ list: AdminList, token: UInt64, _ ticket: UInt64) {
+        guard let first = Self.position(list.cursor) else {
+            return respond(ticket, .refused(.malformed))
+        }
+        let name = AdminSessionName(tenant: list.tenant, clientID: list.pattern)
+        withConnection(AdminConnectionName(session: name, token: token), ticket) { session in
+            let count = session.pointee.windows.queue.count
+            var (position, bytes) = (Int(clamping: first), 0)
+            var messages: [AdminQueuedMessage] = []
+            while position < count, messages.count < list.limit, bytes < InboxLimits.listPageBytes {
+                let queued = session.pointee.windows.queue[position]
+                let preview = MessagePreview(
+                    record: RawSpan(_unsafeBytes: queued.record.bytes), qos: queued.qos.rawValue,
+                    retain: queued.retain)
+                if let preview { messages.append(AdminQueuedMessage(preview)) }
+                bytes += queued.record.count
+                position += 1
+            }
+            let cursor = Self.cursor(position < count ? UInt64(position) : 0)
+            respond(ticket, .data(.queue(messages, cursor: cursor)))
+        }
+    }
+
+    /// Decodes the cursor of a queue: nothing for the start, or a position u64.
+    private static func position(_ cursor: [UInt8]) -> UInt64? {
+        cursor.isEmpty || cursor.count == 8 ? cursor.reduce(0) { $0 << 8 | UInt64($1) } : nil
+    }
+
+    private static func cursor(_ position: UInt64) -> [UInt8] {
+        position == 0 ? [] : withUnsafeBytes(of: position.bigEndian) { [UInt8]($0) }
+    }
+}

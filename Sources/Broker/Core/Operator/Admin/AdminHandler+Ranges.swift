@@ -1,0 +1,74 @@
+import Base
+import NodeAPI
+
+/// Reports the fault tolerance of the ranges to operators. It uses only this worker's local
+/// knowledge, so it also works without a quorum. The broker bases no decision on it.
+extension AdminHandler {
+    /// Whether a node is reachable. The node registry alone is not enough, because it cannot record
+    /// a node's death while the `system` range has no quorum.
+    func isReachable(_ node: NodeID) -> Bool {
+        if node == worker.address.node { return true }
+        return worker.host.nodeRegistry[node]?.isOver == false
+            && worker.cluster.epoch(of: node) != nil
+            && !worker.host.clusterView.unreachable.contains(node)
+            && worker.options.peerDirectory[node]?.isAlive != false
+    }
+
+    private var reachableNodes: Set<NodeID> {
+        Set(worker.host.nodeRegistry.alive.filter { isReachable($0) } + [worker.address.node])
+    }
+
+    /// The nodes on which the ranges could rely if another node failed. There are none while a disk
+    /// is full, because any failure then stops stored messages: see `PeerDirectory.haveFullDisks`.
+    private var dependableNodes: Set<NodeID> {
+        let (reachable, view) = (reachableNodes, worker.host.clusterView)
+        let hasFullDisk =
+            worker.nodeLoad.isDiskFull
+            || reachable.contains { worker.options.peerDirectory[$0]?.isDiskFull == true }
+        return hasFullDisk ? [] : reachable.filter { !view.isImpaired($0) }
+    }
+
+    var rangeList: [AdminRange] {
+        // An excluded node still votes.
+        let view = worker.host.clusterView
+        let reachable = reachableNodes.union(Set(view.excluded).subtracting(view.unreachable))
+        let dependable = dependableNodes
+        let reports = worker.host.clusterLoad.ranges
+        return worker.client.map.all.map { known in
+            var range = AdminRange(
+                id: known.id, bounds: known.bounds, boundaryVersion: known.boundaryVersion,
+                leader: nil,
+                voters: known.voters.sorted(), learners: known.learners.sorted(),
+                liveVoters: known.voters.count(where: reachable.contains),
+                dependableVoters: known.voters.count(where: dependable.contains))
+            // The range map keeps naming the last leader until a new one is elected.
+            if let leader = known.leader?.node, reachable.contains(leader), range.hasMajority,
+                !worker.host.isWithoutLeader(known.id)
+            {
+                range.leader = leader
+            }
+            let report = reports[known.id]
+            range.usage = report.map { .init(bytes: $0.bytes, keys: $0.keys, load: $0.load) }
+            // The range map knows the home loops only of this node.
+            let home = range.leader == worker.address.node ? known.leader : report?.home
+            if home?.node == range.leader { range.homeLoop = home?.worker }
+            return range
+        }
+    }
+
+    /// How many more nodes, whichever they are, can fail without any range losing its quorum. It is
+    /// 0 until all ranges are known.
+    var toleratedFailures: Int {
+        // Without a `system` leader, node deaths are not recorded, and gossip may not be getting
+        // through.
+        guard !worker.host.isWithoutLeader(.system) else { return 0 }
+        guard StoreKind.allCases.allSatisfy({ worker.client.map.tiling($0, .all) != nil }) else {
+            return 0
+        }
+        let dependable = dependableNodes
+        return worker.client.map.all.map {
+            AdminRange.toleratedFailures(
+                alive: $0.voters.count(where: dependable.contains), of: $0.voters.count)
+        }.min() ?? 0
+    }
+}

@@ -1,0 +1,286 @@
+import Base
+import Dist
+import Inbox
+import MQTT
+import NodeAPI
+import Policy
+
+/// An administrator's change to the subscriptions of a persistent session.
+struct AdminStoredChange {
+    /// The kind of change.
+    enum Kind {
+        /// Once the command is proposed to the inbox, this holds the granted options.
+        case add(AdminSubscription)
+        case remove([UInt8])
+    }
+
+    let ticket: UInt64
+    let name: AdminSessionName
+    let kind: Kind
+    let membersMax: UInt32
+    /// The change is retried until this instant while another change of the same filter is in
+    /// progress.
+    let deadline: Instant
+    // Set from the inbox's response.
+    var incarnation: UInt64 = 0
+    var intent: UInt64 = 0
+    var isNew = true
+
+    var filter: [UInt8] {
+        switch kind {
+        case .add(let subscription): subscription.filter
+        case .remove(let filter): filter
+        }
+    }
+
+    /// The intent that the inbox has recorded for this change.
+    var intents: IntentReadyMessage {
+        var subscription = StoredSubscription(filter: filter, options: 0)
+        if case .add(let wanted) = kind {
+            subscription.options = wanted.options.rawValue
+            subscription.subscriptionID = wanted.subscriptionID
+        }
+        return IntentReadyMessage(
+            session: name.inboxName,
+            intents: [
+                IntentReadyMessage.Intent(
+                    number: intent, isAddition: isAddition, incarnation: incarnation,
+                    subscription: subscription)
+            ])
+    }
+
+    private var isAddition: Bool { if case .add = kind { true } else { false } }
+}
+
+/// Subscribes and unsubscribes on behalf of a session. The tenant's limits apply. The filter is not
+/// authorized against the client's access rules, but those rules may still withhold messages that
+/// the client is denied. Retained messages are not sent.
+extension AdminHandler {
+    // MARK: Persistent sessions
+
+    /// Runs the same steps as a SUBSCRIBE, whether the session is connected or not: the inbox
+    /// records the change and an intent, dist updates the route, and the intent is completed.
+    func changeStored(
+        _ name: AdminSessionName, _ kind: AdminStoredChange.Kind, _ ticket: UInt64,
+        deadline: Instant? = nil
+    ) {
+        // Reject shared subscriptions: the session must also join the group's inbox, and only its
+        // own worker can do that.
+        let filter =
+            switch kind {
+            case .add(let subscription): subscription.filter
+            case .remove(let filter): filter
+            }
+        guard SharedName(filter) == nil else {
+            return respond(ticket, .refused(.sharesNotSupported))
+        }
+        let settings = worker.tenants.settings(for: name.tenant)
+        var kind = kind
+        let command: InboxCommand
+        switch kind {
+        case .add(var subscription):
+            switch Self.granted(subscription, settings) {
+            case .failure(let refusal): return respond(ticket, .refused(refusal))
+            case .success(let options): subscription.options = options
+            }
+            kind = .add(subscription)
+            command = .subscribe(
+                SubscribeCommand(
+                    session: name.inboxName, ownerEpoch: .none,
+                    // `noneNew` is a sentinel, so stay below it.
+                    filtersMax: min(
+                        UInt32(clamping: settings.topicFiltersPerSessionMax),
+                        SubscribeCommand.noneNew - 1),
+                    subscriptions: [
+                        StoredSubscription(
+                            filter: subscription.filter, options: subscription.options.rawValue,
+                            subscriptionID: subscription.subscriptionID)
+                    ], carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
+        case .remove(let filter):
+            command = .unsubscribe(
+                UnsubscribeCommand(
+                    session: name.inboxName, ownerEpoch: .none, filters: [filter],
+                    carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
+        }
+        let change = AdminStoredChange(
+            ticket: ticket, name: name, kind: kind,
+            membersMax: UInt32(clamping: settings.sharedGroupMembersMax),
+            deadline: deadline ?? worker.now + NodeRequestLimits.changeWaitsMax)
+        let task = AdminTask(ticket: ticket, step: .subscribe(change))
+        let key = InboxKeys.routingKey(name.inboxName)
+        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+            respond(ticket, .refused(.busy))
+        }
+    }
+
+    /// Validates a subscription against the tenant's settings and returns the options that it is
+    /// granted.
+    private static func granted(
+        _ subscription: AdminSubscription, _ settings: TenantSettings
+    ) -> Result<SubscriptionOptions, AdminFailure> {
+        let parsed = subscription.filter.withRawSpan {
+            try? TopicFilter.parse($0, ByteRange(whole: $0), settings.topicLimits)
+        }
+        guard let filter = parsed else { return .failure(.filterInvalid) }
+        if filter.hasWildcard, !settings.wildcardSubscriptionEnabled {
+            return .failure(.wildcardsNotSupported)
+        }
+        if filter.share != .none, !settings.sharedSubscriptionEnabled {
+            return .failure(.sharesNotSupported)
+        }
+        // No Local in a shared subscription is a protocol error [MQTT-3.8.3-4].
+        if filter.share != .none, subscription.options.noLocal { return .failure(.filterInvalid) }
+        if subscription.subscriptionID != 0, !settings.subscriptionIdentifierEnabled {
+            return .failure(.subscriptionIDsNotSupported)
+        }
+        guard subscription.subscriptionID <= 268_435_455 else { return .failure(.propertyInvalid) }
+        let qos = min(
+            subscription.options.maximumQoS,
+            QoS(rawValue: UInt8(clamping: settings.maximumQoS)) ?? .exactlyOnce)
+        return .success(
+            subscription.options.with(maximumQoS: qos))
+    }
+
+    func storedChanged(_ change: AdminStoredChange, _ result: RawSpan) {
+        let bytes = result.array
+        guard let response = SubscriptionResult.decode(bytes), let item = response.items.first
+        else {
+            let isAbsent = InboxResult.status(of: bytes) == .noSession
+            return respond(change.ticket, .refused(isAbsent ? .notFound : .unavailable))
+        }
+        var change = change
+        change.incarnation = response.incarnation
+        change.intent = item.intent
+        switch item.outcome {
+        case .changed: break
+        case .replaced: change.isNew = false
+        case .quotaExceeded: return respond(change.ticket, .refused(.sessionFiltersFull))
+        case .absent: return respond(change.ticket, .refused(.notFound))
+        case .busy:
+            if worker.now >= change.deadline || !worker.isRetried(.storedChange(change)) {
+                respond(change.ticket, .refused(.busy))
+            }
+            return
+        }
+        guard change.intent != 0 else { return respondToChanged(change) }
+        proposeRoute(of: change)
+    }
+
+    private func proposeRoute(of change: AdminStoredChange) {
+        let task = AdminTask(ticket: change.ticket, step: .route(change))
+        let accepted: Bool
+        switch change.kind {
+        case .add(let subscription):
+            let route = worker.storedRoute(
+                change.name.inboxName, change.incarnation, subscription.filter,
+                subscription.options.rawValue, subscription.subscriptionID)
+            accepted = worker.changeRoute(route, .admin(task)) {
+                $0.add(route, membersMax: change.membersMax)
+            }
+        case .remove(let filter):
+            let route = worker.storedRoute(change.name.inboxName, change.incarnation, filter, 0, 0)
+            accepted = worker.changeRoute(route, .admin(task)) { $0.remove(route) }
+        }
+        if !accepted {
+            worker.retryIntentsLater(change.intents)
+            respond(change.ticket, .refused(.unknown))
+        }
+    }
+
+    func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
+        let code = RouteResultDecoder.codes(result)?.first
+        guard code?.isDone == true else {
+            worker.retryIntentsLater(change.intents)
+            return respond(
+                change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
+        }
+        worker.complete(IntentTask(change.intents, isOwn: true))
+        respondToChanged(change)
+    }
+
+    private func respondToChanged(_ change: AdminStoredChange) {
+        switch change.kind {
+        case .add(let subscription):
+            respond(
+                change.ticket,
+                .subscribed(maximumQoS: subscription.options.maximumQoS, isNew: change.isNew))
+        case .remove: respond(change.ticket, .done)
+        }
+    }
+
+    // MARK: Transient sessions
+
+    func subscribeConnection(
+        _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
+    ) {
+        withConnection(name, ticket) { session in
+            let settings = worker.tenants[session.pointee.tenant].pointee.settings
+            guard !session.pointee.windows.isStored else {
+                return respond(ticket, .refused(.moved))
+            }
+            switch Self.granted(subscription, settings) {
+            case .failure(let refusal): respond(ticket, .refused(refusal))
+            case .success(let options):
+                let task = SubscribeTask(
+                    session: session.ref, packetID: 0, isSubscribe: true,
+                    subscriptionID: subscription.subscriptionID)
+                task.admin = ticket
+                task.entries = [
+                    SubscribeTask.Entry(
+                        filter: subscription.filter, options: options,
+                        code: .granted(options.maximumQoS))
+                ]
+                worker.subscribeTransient(task, session)
+            }
+        }
+    }
+
+    func unsubscribeConnection(
+        _ name: AdminConnectionName, _ filter: [UInt8], _ ticket: UInt64
+    ) {
+        withConnection(name, ticket) { session in
+            guard !session.pointee.windows.isStored else {
+                return respond(ticket, .refused(.moved))
+            }
+            guard isFilter(filter) else {
+                return respond(ticket, .refused(.filterInvalid))
+            }
+            let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: false)
+            task.admin = ticket
+            task.entries = [
+                SubscribeTask.Entry(
+                    filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
+            ]
+            worker.cancelReplays(of: [filter], session)
+            worker.unsubscribeTransient(task, session)
+        }
+    }
+
+    private func isFilter(_ filter: [UInt8]) -> Bool {
+        filter.withRawSpan {
+            (try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)) != nil
+        }
+    }
+
+    /// Responds to an administrator's subscription change after its routes were updated or
+    /// rejected.
+    func respond(_ ticket: UInt64, _ task: SubscribeTask) {
+        guard let entry = task.entries.first else { return }
+        if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
+            let qos = entry.grantedQoS
+            respond(
+                ticket,
+                task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
+        } else if entry.code == .quotaExceeded {
+            let isFull = worker.find(task.session).map {
+                $0.pointee.filters.count
+                    >= worker.tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+            }
+            respond(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+        } else if entry.code == .noSubscriptionExisted {
+            respond(ticket, .refused(.notFound))
+        } else {
+            respond(ticket, .refused(.unavailable))
+        }
+    }
+}

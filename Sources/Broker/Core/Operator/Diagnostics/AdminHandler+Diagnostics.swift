@@ -1,0 +1,77 @@
+import Base
+import MQTT
+import NodeAPI
+import Policy
+
+/// Responds to each `DiagnosticRequest`.
+extension AdminHandler {
+    func carryOut(_ request: DiagnosticRequest, _ ticket: UInt64) {
+        func finish(_ outcome: DiagnosticResponse.Outcome) {
+            let workers = UInt16(clamping: worker.host.workers)
+            respond(ticket, .diagnostic(DiagnosticResponse(workers: workers, outcome)))
+        }
+        let (rules, tenants) = (worker.port.accessInspector, worker.options.tenants)
+        switch request {
+        case .check(let check):
+            guard let token = check.token else {
+                return finish(.findings(findings(check, nil)))
+            }
+            withConnection(AdminConnectionName(session: check.name, token: token), ticket) {
+                session in finish(.findings(findings(check, session)))
+            }
+        case .drops(let name, let topic, let publisher):
+            let drops = worker.events.history.drops(
+                for: name, topic: topic, publisher: publisher, rules: rules,
+                worker.tenants.settings(for: name.tenant))
+            finish(.drops(drops))
+        case .tenants:
+            let slots = 0..<min(worker.tenants.count, DiagnosticLimits.tenantsSearched)
+            finish(.tenants(slots.map { worker.tenants[TenantSlot(Int32($0))].pointee.name }))
+        case .startTrace(let name, let options): finish(worker.startTracer().start(name, options))
+        case .readTrace(let name): finish(worker.output.tracer?.read(name) ?? .noTrace)
+        case .stopTrace(let name): finish(worker.output.tracer?.stop(name) ?? .noTrace)
+        case .startWatch(let name, let options):
+            finish(worker.startTracer().start(name, options, isWatch: true))
+            worker.advanceTracer()
+        case .recentDrops(let query):
+            finish(
+                .recentDrops(worker.events.history.drops(query, rules: rules, tenants.settings)))
+        case .refusals(let query):
+            finish(
+                .refusals(worker.events.refusals.refusals(query, rules: rules, tenants.settings)))
+        case .lastSeen(let name):
+            let hash = MessageRecord.publisherHash(
+                tenant: name.tenant.bytes, clientID: name.clientID)
+            finish(.time(worker.events.lastSeen.time(of: hash)))
+        case .usage(let start, let limit):
+            finish(.usage(TenantUsage.list(worker.options.accounts, from: start, limit: limit)))
+        case .will(let name):
+            withConnection(name, ticket) { session in
+                finish(.will(session.pointee.cold?.will.message.map { WillSummary($0) }))
+            }
+        case .journal(let topic, let time):
+            guard let journal = worker.port.journal(topic) else {
+                return respond(ticket, .refused(.starting))
+            }
+            finish(.entries(journal.entries(from: time)))
+        }
+    }
+
+    private func findings(_ check: DeliveryCheck, _ session: SessionHandle?) -> [Finding] {
+        let settings = worker.tenants.settings(for: check.name.tenant)
+        let key =
+            session.map { SubscriberKey($0) }
+            ?? worker.tenants.slot(of: check.name.tenant).map {
+                SubscriberKey($0, clientID: check.name.clientID)
+            }
+        let names = settings.essentialSubscribers
+        return DeliveryForecast(
+            check: check, settings: settings, nodeLoad: worker.nodeLoad,
+            isLoopLate: worker.overload.isLate(at: worker.now),
+            unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
+            isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },
+            isEssential: names.contains(check.name.clientID, as: .client)
+                || session.map { names.contains($0.pointee.principal, as: .user) } == true
+        ).findings(session)
+    }
+}

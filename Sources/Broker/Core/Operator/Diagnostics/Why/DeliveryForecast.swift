@@ -1,0 +1,267 @@
+import Base
+import MQTT
+import NodeAPI
+import Policy
+
+/// Predicts what would happen to a message, for `why`. Nothing here changes any state.
+struct DeliveryForecast {
+    let check: DeliveryCheck
+    let settings: TenantSettings
+    let nodeLoad: NodeLoad
+    /// Whether the loop of the client's connection is lagging.
+    let isLoopLate: Bool
+    /// The bytes that the client's connection has not sent yet.
+    let unsentBytes: Int
+    /// The time for which the client stays isolated, or nil if it is not.
+    let isolation: Duration?
+    /// Whether the client is known to be an essential subscriber.
+    let isEssential: Bool
+
+    /// `session` is nil if the client has no connection.
+    func findings(_ session: SessionHandle?) -> [Finding] {
+        var found: [Finding?] = []
+        switch (check.role, session) {
+        case (.none, _): return limitFindings()
+        case (.publisher, let session?):
+            found = [publishAccess(session), loadFinding()]
+        case (.unsubscribed, let session?): found = [subscribeAccess(session)]
+        case (.groupMember, let session?):
+            found = [receiveAccess(session), sizeFinding(session)]
+        case (.subscriber, let session?):
+            found = [receiveAccess(session), sizeFinding(session)]
+            found += connectedQueue(session)
+        case (.subscriber, nil): found = offlineQueue()
+        case (.publisher, nil), (.unsubscribed, nil), (.groupMember, nil): break
+        }
+        if check.role == .subscriber || check.role == .groupMember {
+            found.append(isolationFinding)
+        }
+        return found.compactMap { $0 }
+    }
+
+    // MARK: The publish
+
+    private func limitFindings()
+        -> [Finding]
+    {
+        var found: [Finding] = []
+        func refuse(_ code: String, _ reason: String) {
+            found.append(Finding(code, .prevents, "The broker refuses the publish: \(reason)."))
+        }
+        let isValid = check.topic.withRawSpan {
+            (try? TopicName.check($0, ByteRange(whole: $0), settings.topicLimits)) != nil
+        }
+        if !isValid {
+            refuse("topicTooLong", EventCause.topicLimits("the topic").explained(settings))
+        }
+        if Int(check.qos.rawValue) > settings.maximumQoS {
+            refuse("qosNotSupported", "its QoS is above MaximumQoS=\(settings.maximumQoS)")
+        }
+        if check.packetBytes(.v311) > settings.packetBytesMax {
+            refuse("tooLarge", "it is larger than MaxUserPayloadBytes=\(settings.packetBytesMax)")
+        }
+        if ReservedTopics.contains(check.topic) {
+            let text = "Topics below $SYS, $share and $oshare are reserved: what clients publish "
+            found.append(Finding("reservedTopic", .mayPrevent, text + "there is dropped."))
+        }
+        return found
+    }
+
+    private func loadFinding() -> Finding? {
+        if nodeLoad.pressure == .over {
+            return Finding(
+                "memoryPressure", .prevents,
+                "The publisher's node is low on memory and refuses publishes (limits.memory).")
+        }
+        guard check.qos == .atMostOnce, isLoopLate else { return nil }
+        return Finding(
+            "loopLate", .prevents,
+            "The publisher's event loop is overloaded and drops QoS 0 (limits.loopLag).")
+    }
+
+    // MARK: Access rules
+
+    private func publishAccess(
+        _ session: SessionHandle
+    ) -> Finding? {
+        guard let access = session.pointee.access else { return nil }
+        let action = AccessAction.publish(
+            topic: String(decoding: check.topic, as: UTF8.self), qos: check.qos.rawValue,
+            retain: false)
+        if case .denied? = access.permissions?.judge(action, of: access.identity) {
+            return Finding(
+                "publishDenied", .prevents,
+                "The access rules do not let the publisher publish to this topic with this QoS.")
+        }
+        guard access.isAsked else { return nil }
+        return Finding(
+            "externalAuthorizer", .mayPrevent,
+            "An external authorizer decides whether the publisher may publish to this topic.")
+    }
+
+    private func receiveAccess(
+        _ session: SessionHandle
+    ) -> Finding? {
+        guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
+        else { return nil }
+        guard let permissions = access.permissions else {
+            guard access.isAsked else { return nil }
+            return Finding(
+                "externalAuthorizer", .mayPrevent,
+                "An external authorizer decides on each delivery.")
+        }
+        let action = AccessAction.receive(
+            topic: String(decoding: check.topic, as: UTF8.self), qos: check.qos.rawValue)
+        guard case .denied(let general) = permissions.judge(action, of: access.identity) else {
+            return nil
+        }
+        let reason = denial(access) ?? general
+        return Finding(
+            "receiveDenied", .prevents,
+            "The access rules do not let the client read this topic: \(reason).")
+    }
+
+    private func subscribeAccess(
+        _ session: SessionHandle
+    ) -> Finding? {
+        guard let access = session.pointee.access, let reason = denial(access) else {
+            return nil
+        }
+        return Finding(
+            "subscribeDenied", .prevents,
+            "The access rules do not let the client subscribe to this topic: \(reason).")
+    }
+
+    /// Names the rule that denies reading the topic. The check of a subscription is used, because
+    /// only it reports the rule. As a shared one, it also gets a verdict from mosquitto's format.
+    private func denial(_ access: AccessState) -> String? {
+        guard let permissions = access.permissions else { return nil }
+        let verdict = access.identity.withAccessIdentity(format: permissions.format) { identity in
+            check.topic.withRawSpan {
+                permissions.authorizeSubscribe(
+                    $0, qos: check.qos.rawValue, isShared: true, identity)
+            }
+        }
+        guard case .denied(let reason) = verdict else { return nil }
+        return reason
+    }
+
+    // MARK: The receiver
+
+    private func sizeFinding(
+        _ session: SessionHandle
+    ) -> Finding? {
+        let limit = session.pointee.packetSizeMax
+        guard limit != .max else { return nil }
+        let size = check.packetBytes(session.pointee.windows.version)
+        let text = "The client accepts packets of at most \(limit) bytes (Maximum Packet Size)"
+        return size > Int(limit)
+            ? Finding("tooLarge", .prevents, text + ", and this one has \(size).")
+            : Finding("packetSizeLimit", .none, text + "; larger messages are dropped.")
+    }
+
+    private func connectedQueue(_ session: SessionHandle) -> [Finding?] {
+        let isStored = session.pointee.windows.isStored
+        let isBehind = !session.pointee.flags.isDisjoint(with: [.outputFull, .outputHeld])
+        let state =
+            "\(unsentBytes) bytes are unsent, and \(session.pointee.windows.outbound.inFlight) "
+            + "messages are unacknowledged."
+        if check.qos == .atMostOnce {
+            let disk = isStored && settings.queueQoS0Offline ? diskFinding : nil
+            guard isBehind else { return [disk] }
+            let isDropped =
+                unsentBytes > WorkerLimits.outputQoS0Max + session.pointee.outputAllowance
+            let text = isDropped ? "reads so slowly that QoS 0 is dropped" : "is behind"
+            let effect: Finding.Effect = isDropped ? .prevents : .delays
+            return [disk, Finding("slowConsumer", effect, "The client \(text): \(state)")]
+        }
+        let messages = isStored ? check.storedMessages : session.pointee.windows.queue.count
+        let bytes = isStored ? check.storedBytes : session.pointee.windows.queue.byteCount
+        let mustWait =
+            isBehind || !session.pointee.windows.hasSendQuota
+            || !session.pointee.windows.queue.isEmpty
+        let backlog = Finding(
+            "slowConsumer", .delays,
+            "The client is behind: \(messages) messages are queued, \(state)")
+        return [
+            isStored ? diskFinding : nil, mustWait ? backlog : nil,
+            mustWait || isStored ? fullQueue(messages, bytes) : nil,
+        ]
+    }
+
+    private func offlineQueue() -> [Finding?] {
+        if check.qos == .atMostOnce, !settings.queueQoS0Offline {
+            let text =
+                "QoS 0 is not queued for a client that is offline. Publish and subscribe with "
+                + "QoS 1, or set QueueQoS0Offline."
+            return [Finding("offlineQoS0", .prevents, text)]
+        }
+        let queued = Finding(
+            "queued", .delays,
+            "Its queue holds \(check.storedMessages) messages. The access rules and the client's "
+                + "Maximum Packet Size apply when it reconnects.")
+        let full = fullQueue(check.storedMessages, check.storedBytes)
+        return [diskFinding, full ?? queued]
+    }
+
+    private var isolationFinding: Finding? {
+        guard let isolation, settings.slowConsumerPolicy == .isolate, !isEssential else {
+            return nil
+        }
+        // The name of a group's inbox begins with a zero byte.
+        let subject = check.name.clientID.first == 0 ? "group" : "client"
+        return Finding(
+            "isolated", .mayPrevent,
+            "For another \(isolation.components.seconds) s, the \(subject) is isolated: "
+                + EventCause.subscriberIsolated.explained(settings) + ".")
+    }
+
+    private var diskFinding: Finding? {
+        guard nodeLoad.isDiskFull else { return nil }
+        return Finding(
+            "diskFull", .prevents,
+            "Free disk space is below limits.diskReserve, so nothing is stored for persistent "
+                + "sessions.")
+    }
+
+    /// Follows `InboxMachine.makeRoom` and `enqueue`.
+    private func fullQueue(_ messages: Int, _ bytes: Int) -> Finding? {
+        guard
+            messages >= settings.sessionQueueMessagesMax
+                || bytes > settings.sessionQueueBytesMax - check.packetBytes(.v5)
+        else { return nil }
+        let isOnline = check.token != nil
+        var (effect, outcome): (Finding.Effect, String) =
+            switch settings.slowConsumerPolicy {
+            case .dropNewest: (.prevents, "New messages are dropped.")
+            case .dropOldest: (.delays, "The oldest message is dropped to make room.")
+            case .disconnect: (.prevents, "New messages are dropped and end the connection.")
+            case .isolate where !isEssential && (!isOnline || isolation != nil):
+                (.prevents, "New messages are dropped for this client.")
+            case .backpressure where isOnline, .hold where isOnline, .isolate where isOnline:
+                (.delays, "Publishers are slowed down until the client catches up.")
+            case .backpressure: (.prevents, "New messages are refused.")
+            case .hold, .isolate: (.mayPrevent, "MQTT 3.x publishers wait, and others are refused.")
+            }
+        if check.qos == .atMostOnce {
+            (effect, outcome) = (
+                .mayPrevent, "QoS 0 messages are counted apart and may be dropped."
+            )
+        }
+        let cause = DropReason.overflow.cause.explained(settings)
+        return Finding(
+            "queueFull", effect,
+            "With \(messages) messages and \(bytes) bytes, \(cause). \(outcome)")
+    }
+}
+
+extension EventCause {
+    /// The text, followed by the options. Tenant settings are shown with their values.
+    func explained(_ settings: TenantSettings) -> String {
+        let named = options.map { option in
+            SettingTable.row(spelled: option).map { "\(option)=\($0.text($0.read(settings)))" }
+                ?? option
+        }
+        return named.isEmpty ? text : "\(text) (\(named.joined(separator: ", ")))"
+    }
+}

@@ -1,0 +1,40 @@
+import NodeAPI
+
+/// The batches of sources and republishing sinks in which a publish has failed. The connector
+/// repeats its batch from there, so the later messages are refused, and cannot overtake it.
+///
+/// Owned by one worker. A channel has one batch in flight, so only its latest is kept.
+struct FailedBatches {
+    /// More than can publish at once. The table then starts again, to forget closed channels.
+    private static let channelsMax = 8_192
+
+    private var latest: [UInt32: UInt32] = [:]
+
+    mutating func insert(_ ticket: UInt64) {
+        guard ConnectorTicket.matches(ticket) else { return }
+        if latest.count >= Self.channelsMax { latest = [:] }
+        latest[ConnectorTicket.channel(of: ticket)] = ConnectorTicket.batch(of: ticket)
+    }
+
+    /// Called when a publish arrives. Numbers wrap around, so a new batch clears the channel.
+    mutating func admits(_ ticket: UInt64) -> Bool {
+        guard !latest.isEmpty, ConnectorTicket.matches(ticket) else { return true }
+        if contains(.admin(ticket)) { return false }
+        latest[ConnectorTicket.channel(of: ticket)] = nil
+        return true
+    }
+
+    func contains(_ origin: PublishOrigin) -> Bool {
+        guard case .admin(let ticket) = origin, ConnectorTicket.matches(ticket) else {
+            return false
+        }
+        return latest[ConnectorTicket.channel(of: ticket)] == ConnectorTicket.batch(of: ticket)
+    }
+}
+
+extension PublishOrigin {
+    /// Whether a source or a republishing sink waits for the outcome.
+    var isConnector: Bool {
+        if case .admin(let ticket) = self { ConnectorTicket.matches(ticket) } else { false }
+    }
+}

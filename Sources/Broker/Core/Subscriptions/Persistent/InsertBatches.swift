@@ -1,0 +1,190 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import RangeModel
+
+/// A persistent session that receives a message, with the options of all its matching filters
+/// merged.
+struct StoredReceiver {
+    var clientID: UnsafeRawBufferPointer
+    var incarnation: UInt64
+    var maximumQoS: QoS
+    var retainAsPublished: Bool
+    var subscriptionIDs: [UInt32]
+}
+
+/// Iterates over the persistent sessions of a route plan, returning each once. Relies on the plan
+/// listing a session's filters consecutively.
+struct StoredReceivers {
+    private let plan: RoutePlan
+    /// The hash of the message's publisher. The publisher's own No Local subscriptions are skipped.
+    private let publisherHash: UInt64
+    private let tenant: UnsafeRawBufferPointer
+    private var position = 0
+
+    init(_ plan: RoutePlan, publisherHash: UInt64, tenant: UnsafeRawBufferPointer) {
+        self.plan = plan
+        self.publisherHash = publisherHash
+        self.tenant = tenant
+    }
+
+    mutating func next() -> StoredReceiver? {
+        let stored = plan.stored
+        while position < stored.count {
+            let clientID = plan.string(stored[position].clientID)
+            var receiver: StoredReceiver?
+            while position < stored.count,
+                same(plan.string(stored[position].clientID), clientID)
+            {
+                take(stored[position], clientID, into: &receiver)
+                position += 1
+            }
+            if let receiver { return receiver }
+        }
+        return nil
+    }
+
+    private func take(
+        _ route: PlanStored, _ clientID: UnsafeRawBufferPointer,
+        into receiver: inout StoredReceiver?
+    ) {
+        // Ignore routes of an earlier incarnation of the session; they are being removed.
+        if let known = receiver?.incarnation, known != route.incarnation {
+            guard known < route.incarnation else { return }
+            receiver = nil
+        }
+        let options = SubscriptionOptions(rawValue: route.options)
+        if options.noLocal, isPublisher(clientID) { return }
+        var known =
+            receiver
+            ?? StoredReceiver(
+                clientID: clientID, incarnation: route.incarnation, maximumQoS: .atMostOnce,
+                retainAsPublished: false, subscriptionIDs: [])
+        known.maximumQoS = max(known.maximumQoS, options.maximumQoS)
+        known.retainAsPublished = known.retainAsPublished || options.retainAsPublished
+        if route.subscriptionID != 0 { known.subscriptionIDs.append(route.subscriptionID) }
+        receiver = known
+    }
+
+    private func isPublisher(_ clientID: UnsafeRawBufferPointer) -> Bool {
+        MessageRecord.publisherHash(tenant: [UInt8](tenant), clientID: [UInt8](clientID))
+            == publisherHash
+    }
+
+    private func same(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
+        left.baseAddress == right.baseAddress
+            || left.last == right.last && left.elementsEqual(right)
+    }
+}
+
+/// Builds the insert commands of one message: one per inbox range, or more if a range has more
+/// receivers than one command may hold.
+///
+/// Each worker has one instance, and the commands' buffers are reused from message to message.
+final class InsertBatches {
+    /// An insert command that is being built.
+    final class Batch {
+        fileprivate(set) var range: RangeID
+        /// The bucket of the first receiver. The command is routed by it.
+        fileprivate(set) var bucket: UInt16
+        var encoder: InsertEncoder
+        var receivers = ReceiverNames()
+
+        /// The command's share of its tenant's window, in queue entries. The further messages of a
+        /// batch count less: they take a fraction of the work, and no socket write of their own.
+        var weight: Int {
+            receivers.count + encoder.messageCount / 4
+                + encoder.bytes.count / WorkerLimits.storedBytesPerEntry
+        }
+
+        fileprivate init(range: RangeID, bucket: UInt16, tenant: [UInt8]) {
+            self.range = range
+            self.bucket = bucket
+            encoder = InsertEncoder(tenant: tenant)
+        }
+    }
+
+    /// The messages that follow the current one to its only receiver; see `Worker+StoreBatch`.
+    var following: StoredPublishBatch?
+    private var tenant: [UInt8] = []
+    private var source: OutboxSource?
+    private var expiry: UInt32?
+    private var terms: InsertTerms?
+    /// The batches of the current message, followed by spare ones kept for reuse.
+    private var batches: [Batch] = []
+    private var openCount = 0
+    /// Whether a batch has grown too large to keep for reuse.
+    private var isLarge = false
+
+    /// Starts a new message and discards the commands of the previous one.
+    func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms) {
+        self.terms = terms
+        self.tenant = tenant
+        self.source = source
+        self.expiry = expiry
+        openCount = 0
+        guard isLarge || batches.count > WorkerLimits.keptBatchesMax else { return }
+        batches = []
+        isLarge = false
+    }
+
+    /// Adds a receiver to its range's command. Receivers whose range is not known yet share one
+    /// command, which will be rejected.
+    func add(
+        _ receiver: StoredReceiver, _ options: Inbox.DeliveryOptions,
+        _ message: borrowing Message, by client: RangeClient
+    ) {
+        let bucket = tenant.withUnsafeBytes {
+            KeySchema.bucket(tenant: $0, id: receiver.clientID)
+        }
+        let range = InboxKeys.withRoutingKey(bucket) {
+            client.range(.inbox, at: $0) ?? RangeID(store: .inbox, number: 0)
+        }
+        let batch = open(range, bucket, message)
+        batch.encoder.addReceiver(
+            clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
+            subscriptionIDs: receiver.subscriptionIDs)
+        batch.receivers.append(receiver.clientID)
+        guard var packets = following.take() else { return }
+        batch.encoder.repeatMessage(count: packets.count) {
+            packets.removeFirst(like: message).appendRecord(into: &$0)
+        }
+    }
+
+    /// Finishes each command and passes it to `body`.
+    func forEach(_ body: (Batch) -> Void) {
+        for index in 0..<openCount {
+            let batch = batches[index]
+            batch.encoder.finish()
+            if batch.encoder.bytes.count > WorkerLimits.keptBatchBytesMax { isLarge = true }
+            body(batch)
+        }
+    }
+
+    private func open(
+        _ range: RangeID, _ bucket: UInt16, _ message: borrowing Message
+    ) -> Batch {
+        for index in (0..<openCount).reversed() where batches[index].range == range {
+            if batches[index].receivers.count < InboxLimits.receiversPerCommandMax {
+                return batches[index]
+            }
+            break
+        }
+        if openCount < batches.count {
+            let spare = batches[openCount]
+            (spare.range, spare.bucket) = (range, bucket)
+            spare.encoder.restart(tenant: tenant)
+            spare.receivers.removeAll()
+        } else {
+            batches.append(Batch(range: range, bucket: bucket, tenant: tenant))
+        }
+        let batch = batches[openCount]
+        openCount += 1
+        batch.encoder.beginMessage(expirySeconds: expiry, source: source, terms: terms) {
+            message.appendRecord(into: &$0)
+        }
+        return batch
+    }
+}

@@ -1,0 +1,340 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+import RangeModel
+
+/// Inserts a message into the queues of persistent sessions, with one command for each range that
+/// holds some of them, and handles the result for each session.
+extension Worker {
+    func store(
+        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
+        round: GroupDiversion.Round? = nil
+    ) {
+        let policy = tenants.queuePolicy(message.tenant)
+        var terms = insertTerms(message.tenant, progress)
+        let treatsAlike =
+            !policy.hasEssentialSubscribers
+            && !isolation.budgets.hasIsolated(in: message.tenant, now: now)
+        if treatsAlike || !terms.isAwaited {
+            return store(
+                &message, receivers, source, terms, &progress, returning: returned, round: round)
+        }
+        let tenant = message.tenant
+        let isForGroup = isolation.isEssential(returned, tenant, policy)
+        let treatments = receivers.map {
+            isForGroup ? .essential : isolation.treatment(of: $0.clientID, tenant, policy, now: now)
+        }
+        let holdsWhenFull = terms.holdsWhenFull
+        for treatment in SubscriberIsolation.Treatment.allCases
+        where treatments.contains(treatment) {
+            terms.isAwaited = treatment != .isolated
+            terms.holdsWhenFull =
+                holdsWhenFull || treatment == .essential && progress.origin.canBeHeld(sessions)
+            let chosen = zip(receivers, treatments).filter { $1 == treatment }.map(\.0)
+            store(&message, chosen, source, terms, &progress, returning: returned, round: round)
+        }
+    }
+
+    private func store(
+        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ terms: InsertTerms, _ progress: inout FanOutProgress, returning returned: GroupReturn?,
+        round: GroupDiversion.Round?
+    ) {
+        inserts.begin(
+            tenant: tenants.name(of: message.tenant), source: source,
+            expiry: message.remainingSeconds(messageTime), terms: terms)
+        // Use a pointer, to avoid copying the tenant's many settings.
+        let tenant = tenants[message.tenant]
+        for receiver in receivers {
+            if tenant.pointee.settings.totalPersistentFanOutBytesPerSecond != 0,
+                !isExempt(receiver.clientID, message.tenant),
+                exceedsStoredFanOut(message.record().count, message)
+            {
+                continue
+            }
+            let options = DeliveryOptions(
+                qos: min(message.qos, receiver.maximumQoS).rawValue,
+                retain: receiver.retainAsPublished && message.retain,
+                queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
+            inserts.add(receiver, options, message, by: client)
+        }
+        let isLogged = isLogged(message, progress)
+        inserts.forEach { batch in
+            if isLogged {
+                propose(batch, message.tenant, &progress, returning: returned, round: round)
+            } else {
+                pushUnlogged(batch, message)
+            }
+        }
+    }
+
+    /// Whether the message reaches persistent sessions through the Raft log. If not, only connected
+    /// sessions receive it.
+    func isLogged(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
+        progress.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
+    }
+
+    func propose(
+        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ progress: inout FanOutProgress,
+        returning returned: GroupReturn?, round: GroupDiversion.Round?
+    ) {
+        let task = InsertTask(
+            tracker: progress.waits ? track(&progress) : nil, tenant: tenant,
+            receivers: batch.receivers)
+        task.returning = returned
+        task.isShared = returned != nil
+        // An outbox or a source has a window, and would repeat a refused insert behind later ones.
+        let isBounded =
+            input.reading != nil || progress.origin.outboxSource != nil
+            || progress.origin.isConnector
+        guard propose(batch, task, mayExceedLimits: isBounded) else {
+            // Fail the insert later, because other receiver groups of the same publish are still
+            // being counted.
+            return operations.refusedInserts.append(task)
+        }
+        if !progress.waits { departures.recordUntrackedInsert(of: tenant) }
+        task.diversionRound = round
+        round?.openInserts += 1
+        pauseIfRangeCongested(batch)
+    }
+
+    /// Fails the inserts that could not be proposed, and notifies their publishers.
+    func failRefusedInserts() {
+        while !operations.refusedInserts.isEmpty {
+            let refused = operations.refusedInserts
+            operations.refusedInserts = []
+            for task in refused { insertFailed(task, .refused(.implementationSpecificError)) }
+        }
+    }
+
+    /// Sends a QoS 0 message to the range's leader, bypassing the log. The leader pushes it if the
+    /// session is online and drops it otherwise.
+    private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
+        let stream =
+            sendBuffer.versions.active < .isolation
+            ? nil
+            : InboxKeys.withRoutingKey(batch.bucket) { client.stream(at: $0, sendBuffer, now: now) }
+        var leader = stream?.destination
+        if stream == nil {
+            leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
+        }
+        let tenant = message.tenant.index
+        if let leader, isCrowded(leader) {
+            return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
+        }
+        let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
+            if let stream {
+                return client.streams.send(
+                    batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer, now: now)
+            }
+            return client.send(.inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer) {
+                $0.append(batch.encoder.bytes)
+            }
+        }
+        if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
+        guard let leader else { return }
+        let block = sendBuffer.block(to: leader)
+        block.uncheckedBytesLeft &-= batch.encoder.bytes.count
+        if block.uncheckedBytesLeft < 0 {
+            pauseIfMailBehind(block, size: batch.encoder.bytes.count)
+        }
+    }
+
+    /// Sends held QoS 0 messages to their new leaders, and counts those that had to be dropped.
+    func reviewStreams() {
+        for bytes in client.reviewStreams(sendBuffer, now: now) {
+            guard case .insert(let command)? = InboxCommand.decode(bytes) else { continue }
+            for one in command.messages where one.record.withRawSpan({ Message.isRecord($0) }) {
+                one.record.withUnsafeBytes { record in
+                    var message = Message(record: record, tenant: TenantSlot(0))
+                    guard let tenant = tenants.register(tenantOf: message) else { return }
+                    message.tenant = tenant
+                    dropBeforeReceivers(.storeError, message, one.receivers.count)
+                }
+            }
+        }
+    }
+
+    func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {
+        metrics.insertsRefused &+= 1
+        reportUndelivered(task, outcome)
+        guard let tracker = task.tracker else { return }
+        // The connection must stop publishing now, and not only when the other legs have ended.
+        let origin = trackers[tracker].pointee.origin
+        if case .admin(let ticket) = origin { admin.failedBatches.insert(ticket) }
+        if trackers[tracker].pointee.remaining > 1, origin.connection != nil {
+            finish(origin, .unknown)
+        }
+        fanOutLegFailed(tracker, outcome)
+    }
+
+    /// Handles a range's result for an insert command. Counts stale routes and dropped messages.
+    func insertDone(
+        _ task: InsertTask, _ status: CompletionStatus, _ result: InsertResult?
+    ) {
+        task.diversionRound?.openInserts -= 1
+        if let copy = task.replay {
+            replayInserted(copy, result.flatMap { $0.count == 1 ? $0[0] : nil })
+        }
+        guard let result, result.count == task.receivers.count, result.count > 0 else {
+            if let result, batchInserted(task, result) { return }
+            if let lease = task.lease { return transferred(lease, nil, task) }
+            insertFailed(
+                task,
+                status == .unavailable ? .refused(.implementationSpecificError) : .unknown)
+            return
+        }
+        countDroppedOldest(result, task)
+        if let lease = task.lease { return transferred(lease, result[0], task) }
+        if let returned = task.returning, let tracker = task.tracker, result[0] == .noSession {
+            returnToGroup(returned, of: tracker)
+            return fanOutLegDone(tracker)
+        }
+        let failure = countOutcomes(result, task)
+        guard let tracker = task.tracker else { return }
+        if let failure {
+            fanOutLegFailed(tracker, failure)
+        } else {
+            fanOutLegDone(tracker)
+        }
+    }
+
+    /// Counts the result for each receiver. Returns the outcome with which the publish fails, or
+    /// nil if it succeeded.
+    private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> PublishOutcome? {
+        var failure: PublishOutcome?
+        var storedCount = 0
+        var isTaken = false
+        for index in 0..<result.count {
+            switch result[index] {
+            case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
+            case .storedCongested:
+                storedCount += 1
+                if let tracker = task.tracker, !trackers[tracker].pointee.origin.isWill {
+                    delayPublish(tracker, for: task.receivers[index], task)
+                }
+            case .noSession:
+                // A group without an inbox has no members.
+                if task.isForGroup(index) {
+                    countStored(.groupUnavailable, task, 1, receiver: index)
+                } else {
+                    // The session's own intents will remove this route; that just has not happened
+                    // yet.
+                    metrics.staleRoutes &+= 1
+                }
+            case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget:
+                if waitsForRoom(task) {
+                    failure = .refused(.implementationSpecificError)
+                    continue
+                }
+                if result[index] == .droppedOverBudget {
+                    countStored(.queueBudget, task, 1, receiver: index)
+                } else {
+                    reportOverflow(task, index, isOldest: false, 1)
+                    // An operator who chose a drop policy wants the publisher acknowledged.
+                    let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
+                    guard policy.slowsPublishers else { continue }
+                }
+                // Only a sink that is set to drop messages gets here.
+                if task.isForSink(index) { continue }
+                if !recordMiss(task, index) { failure = failure ?? .queueFull }
+            case .rejected where task.isForSink(index):
+                reportOverflow(task, index, isOldest: false, 1)
+                if let tracker = task.tracker { trackers.recordEssentialMiss(of: tracker) }
+            case .rejected: failure = .refused(.quotaExceeded)
+            case .qos0NotQueued: isTaken = true
+            case .expired: countStored(.expired, task, 1, receiver: index)
+            }
+        }
+        if storedCount > 0 { recordDelivered(task.tenant, storedCount) }
+        if isTaken || storedCount > 0, let tracker = task.tracker {
+            trackers[tracker].pointee.isStored = true
+        }
+        return failure
+    }
+
+    /// Handles a receiver whose full queue has dropped the message. Returns false if the tenant's
+    /// policy is not `isolate`, so that any such receiver fails the publish.
+    private func recordMiss(_ task: InsertTask, _ receiver: Int) -> Bool {
+        guard tenants.queuePolicy(task.tenant).isolates, let tracker = task.tracker else {
+            return false
+        }
+        let (policy, clientID) = (tenants.queuePolicy(task.tenant), task.receivers[receiver])
+        let key = SubscriberKey(task.tenant, clientID: clientID)
+        let treatment = isolation.treatment(of: clientID, task.tenant, policy, now: now)
+        let isFirst = trackers.recordMiss(
+            of: tracker, by: treatment == .isolated ? nil : key,
+            isShared: task.isShared || task.isForGroup(receiver))
+        if isFirst, treatment == .standard { isolation.lastMiss = (key, Array(clientID)) }
+        guard policy.hasEssentialSubscribers else { return true }
+        let name = SessionName(tenant: tenants.name(of: task.tenant), clientID: Array(clientID))
+        if task.returning.flatMap({ isEssential($0.group, task.tenant) }) == true
+            || isEssential(name, task.tenant, missed: tracker) == true
+        {
+            trackers.recordEssentialMiss(of: tracker)
+        }
+        return true
+    }
+
+    private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
+        for dropped in result.droppedOldest {
+            let receiver = Int(dropped.receiver)
+            reportOverflow(task, receiver, isOldest: true, Int(dropped.count))
+        }
+    }
+
+    /// Whether a message that is being returned to its group waits for room in the group's inbox.
+    /// It waits only if it can ever fit and the waiting messages are within their byte limit.
+    private func waitsForRoom(_ task: InsertTask) -> Bool {
+        guard let tracker = task.tracker,
+            case .group(let returned) = trackers[tracker].pointee.origin
+        else { return false }
+        guard !groupReturns.isOverLimit else { return false }
+        // The inbox would drop a repetition of this attempt even if it had room.
+        returned.source?.sequence += 1
+        let settings = tenants[task.tenant]
+        return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
+    }
+
+    /// Counts and logs messages that a receiver of `task` did not get.
+    func countStored(_ reason: DropReason, _ task: InsertTask, _ count: Int, receiver: Int = 0) {
+        dropStored(reason, task, receiver, count, .storedDropped, .storedDropped(reason: reason))
+    }
+
+    /// Counts and logs messages that the full queue of a receiver of `task` has dropped.
+    func reportOverflow(
+        _ task: InsertTask, _ receiver: Int, isOldest: Bool, _ count: Int
+    ) {
+        dropStored(
+            task.fullReason(receiver), task, receiver, count, .overflowed,
+            .overflowed(isOldest: isOldest, dropCount: count))
+    }
+
+    private func dropStored(
+        _ reason: DropReason, _ task: InsertTask, _ receiver: Int, _ count: Int, _ kind: EventKind,
+        _ event: SessionEvent
+    ) {
+        let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
+        countDrop(
+            reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
+            isClientMessage: trackers.isFromClient(task.tracker)
+        ) { record(task.tenant, name) { .session(event) } }
+    }
+
+    /// Reports that a range rejected a message for its receivers, or that the outcome is unknown.
+    private func reportUndelivered(_ task: InsertTask, _ outcome: PublishOutcome) {
+        events.report(.deliverError, task.tenant) {
+            record(task.tenant, []) {
+                .dist(
+                    .deliverError(
+                        receiver: String(decoding: task.receivers[0], as: UTF8.self),
+                        messages: task.receivers.count,
+                        reason: "\(outcome.reasonCode)"))
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+import Base
+import Inbox
+import MQTT
+import NodeAPI
+
+/// Receives the entries that a leader pushes from a persistent session's queue, sends them to the
+/// client, and grants credit for more.
+extension Worker {
+    /// Grants the inbox leader credit to push, sized so that everything pushed can be sent at once.
+    func grantCredit(_ session: SessionHandle, restarts: Bool) {
+        guard let message = credit(session, restarts: restarts) else { return }
+        let key = InboxKeys.routingKey(message.session)
+        // A grant that is lost with a leader is repeated during the next leader's owner resync. If
+        // a leader has already run a resync, send the grant there, because the worker that handled
+        // the attach may no longer be the leader.
+        let leader = cluster.resyncLeader(at: key, client)
+        _ = key.withRawSpan { key in
+            client.send(.inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
+                message.encode(into: &$0)
+            }
+        }
+    }
+
+    /// Builds the current credit message; nil for a session that is not persistent. If the leader
+    /// that receives it does not know the session, the connection is closed.
+    func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
+        guard session.pointee.windows.isStored, let stored = session.pointee.stored else {
+            return nil
+        }
+        if restarts { stored.restart() }
+        stored.messagesGranted = max(
+            stored.messagesGranted,
+            stored.messagesFinished + session.pointee.creditMessages(tenants))
+        stored.bytesGranted = max(
+            stored.bytesGranted, stored.bytesFinished + session.pointee.creditBytes(tenants))
+        return CreditMessage(
+            session: sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
+            cursor: stored.cursor, restarts: restarts,
+            messagesTotal: UInt64(stored.messagesGranted),
+            bytesTotal: UInt64(stored.bytesGranted))
+    }
+
+    /// Handles a push of entries from a persistent session's queue, in sequence order.
+    func receivePush(_ bytes: RawSpan, from sender: WorkerAddress) {
+        let message = bytes.withUnsafeBytes { PushedEntries($0) }
+        guard let message else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        receive(message, nil, from: sender)
+    }
+
+    /// Handles a push of one entry that the queues of several sessions share. Sessions that can
+    /// send it immediately share one copy of its record.
+    func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
+        guard let (record, messages) = bytes.withUnsafeBytes({ PushedEntries.shared($0) }) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        // Smaller records are copied into the output instead of being shared.
+        let block: SharedBlock? =
+            record.count < WorkerLimits.sharedPayloadMin ? nil : SharedBlock.copy(of: record)
+        defer { block?.release() }
+        for message in messages { receive(message, block, from: sender) }
+    }
+
+    /// Handles the pushed entries of one session. `block` is the record of all entries, if it is
+    /// shared.
+    private func receive(
+        _ message: PushedEntries, _ block: SharedBlock?, from sender: WorkerAddress
+    ) {
+        if ConnectorTicket.matches(message.connectionToken) {
+            return message.forEach { entry in
+                admin.pushes.add(entry.sequence, entry.record, for: message.connectionToken)
+                return true
+            }
+        }
+        withSession(SessionRef(token: message.connectionToken)) { session in
+            guard session.pointee.ownerEpoch == message.ownerEpoch,
+                let stored = session.pointee.stored
+            else { return }
+            // The entries stay in the session's queue.
+            guard !isAccessRevoked(session) else {
+                return disconnectUnauthorized(session)
+            }
+            if session.pointee.flags.contains(.awaitsFirstPush), stored.leader == sender {
+                session.pointee.flags.remove(.awaitsFirstPush)
+            }
+            message.forEach { entry in
+                if entry.sequence == 0, let leader = stored.leader, leader != sender,
+                    !session.pointee.flags.contains(.awaitsFirstPush)
+                {
+                    // Drop QoS 0 from the previous leader, because the new leader's messages may
+                    // have overtaken it.
+                    metrics.deliveriesLost &+= 1
+                    return true
+                }
+                guard stored.take(entry) else { return true }
+                if !stored.hasWaiting, session.pointee.mayPush(entry.sequence, entry.flags) {
+                    push(entry, block, stored, session)
+                    return session.pointee.phase == .live
+                } else if entry.sequence == 0, stored.isWaitingFull {
+                    dropUnsent(entry, session)
+                } else {
+                    stored.wait(entry.copy)
+                }
+                return true
+            }
+        }
+    }
+
+    /// Drops a QoS 0 message for a client whose backlog is already too large.
+    private func dropUnsent(_ entry: PushedEntry, _ session: SessionHandle) {
+        reportSlowConsumer(session)
+        drop(.slowConsumer, Message(record: entry.record, tenant: session.pointee.tenant), session)
+        finishStored(0, size: entry.record.count, session)
+    }
+
+    func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
+        while let entry = stored.waiting.first, session.pointee.phase == .live,
+            session.pointee.mayPush(entry.sequence, entry.flags)
+        {
+            stored.removeFirstWaiting()
+            entry.withView { push($0, nil, stored, session) }
+        }
+    }
+
+    private func push(
+        _ entry: PushedEntry, _ block: SharedBlock?, _ stored: StoredState,
+        _ session: SessionHandle
+    ) {
+        let sequence = entry.sequence
+        if entry.flags.owesPubrel {
+            session.pointee.windows.openOutbound(sequence, .awaitsPubcomp)
+            sendAcknowledgement(
+                .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
+                reasonCode: .success)
+            return
+        }
+        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        let record = entry.record
+        var identifiers = entry.subscriptionIDs
+        let mark = OrderedGroupMark.remove(from: &identifiers)
+        var message = Message(record: record, tenant: session.pointee.tenant, block: block)
+        // Replayed messages, which have no version, were already counted when they were
+        // proposed.
+        if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
+            stored.depthEstimate.add(record.count)
+        }
+        let options = Delivery(
+            qos: qos, retain: entry.flags.retain,
+            subscriptionIDs: SubscriptionIDs(identifiers),
+            dup: qos != .atMostOnce && entry.flags.isRedelivery,
+            packetID: OutboundWindow.packetID(of: sequence))
+        defer { options.subscriptionIDs.free() }
+        if qos != .atMostOnce {
+            session.pointee.windows.openOutbound(
+                sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
+        }
+        let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
+        var isReturned = false
+        if let mark, !isOvertaken {
+            isReturned = returnIfDenied(&message, entry, mark: mark, session)
+        }
+        let isSent =
+            !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
+            && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
+                && !stored.awaitsReplay(of: message.topicName, hash))
+            && !isTooSlow(message, qos, session)
+            && write(&message, options, to: session)
+        if isSent, message.retainVersion != 0, !stored.replayed.isEmpty {
+            stored.replayed.recordLive(
+                hash.hash(message.topicName), version: message.retainVersion)
+        }
+        stored.sentThrough = max(stored.sentThrough, sequence)
+        if qos == .atMostOnce || !isSent {
+            session.pointee.windows.finishOutbound(sequence)
+            finishStored(sequence, size: record.count, session)
+        } else {
+            stored.openSizes.insert(sequence, size: record.count)
+        }
+    }
+
+    /// Whether a retained message that was replayed into the queue has been superseded by a newer
+    /// message on its topic. Only live copies have a version.
+    private func isOvertaken(
+        _ message: borrowing Message, _ stored: StoredState, _ session: SessionHandle
+    ) -> Bool {
+        guard message.retainVersion == 0, !stored.replayed.isEmpty else { return false }
+        let topic = hash.hash(message.topicName)
+        guard stored.replayed.end(topic) else { return false }
+        // The copy is not sent, so the same message is not a duplicate if it now arrives live.
+        replayedVersions.forget(replayKey(topic, session))
+        return true
+    }
+}

@@ -1,0 +1,290 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+import Retain
+
+/// Incoming retained messages. A message is first committed in its range and then matched against
+/// subscriptions. Every subscriber therefore sees the latest message, either by replay or live.
+///
+/// A connection's later publishes on the same topic wait for its retained message. Other topics are
+/// not delayed.
+extension Worker {
+    /// Whether the message must wait because a retained message from the same publisher on the same
+    /// topic is being committed.
+    @inline(__always)
+    func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
+        if retainOrder.isEmpty { return false }
+        let key = RetainQueueKey(message.publisherHash, origin)
+        return retainOrder.contains(hash.hash(message.topicName), key)
+    }
+
+    /// Retains a message, or queues it behind the retained messages that are being committed on its
+    /// topic. Returns false if so much is in flight that the publisher must be paused.
+    @discardableResult
+    func retain(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
+        let task = RetainTask(&message, origin, topicHash: hash.hash(message.topicName))
+        let previous = retainOrder.append(task)
+        if message.retain {
+            commitRetained(&message, task, after: previous)
+        } else {
+            (task.state, task.coveredBytes) = (.ready, previous?.coveredBytes)
+        }
+        return retainOrder.hasRoom(after: task)
+    }
+
+    private func commitRetained(
+        _ message: inout Message, _ task: RetainTask, after previous: RetainTask?
+    ) {
+        let tenant = tenants.name(of: message.tenant)
+        let topic = [UInt8](message.topicName)
+        let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
+        let expiry = message.remainingSeconds(messageTime)
+        var command = RetainCommandEncoder()
+        var will: WillCondition?
+        if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
+            MessageRecord.markAsWill(record.mutableBytes)
+            will = WillCondition(
+                publisherHash: message.publisherHash, endedAt: endedAt,
+                dispatchedAt: message.publishedAt)
+        } else if host.isClustered, source == nil, let reading = input.reading,
+            let own = sessions[reading].pointee.cold?.will.message, own.retain, own.topic == topic,
+            sendBuffer.versions.active >= .isolation
+        {
+            will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
+        }
+        if message.payload.isEmpty {
+            command.clear(tenant: tenant, topic: topic, source: source, will: will)
+        } else {
+            if nodeLoad.isDiskFull, !origin.isStored {
+                retainRefused(task, .diskFull)
+                return
+            }
+            if !ReservedTopics.isBrokerStatistic(topic) {
+                if let resource = exceedsRetainRate(record.count, message.tenant) {
+                    task.exhausted = resource
+                    reportExhausted(resource, task)
+                    retainRefused(task, .retainRefused)
+                    return
+                }
+                reserveRetained(task, after: previous)
+            }
+            command.set(
+                tenant: tenant, topic: topic, record: RawSpan(_unsafeBytes: record.bytes),
+                expirySeconds: expiry ?? RetainCommandEncoder.never,
+                topicsMax: task.exhausted == .totalRetainTopics ? 0 : .max,
+                bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
+                source: source, will: will)
+        }
+        let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
+        let accepted = propose(.retain, key, .retain(task)) { $0.append(command.writer.bytes) }
+        if !accepted {
+            task.releaseQuota(&tenants)
+            retainRefused(task, .storeError)
+        }
+    }
+
+    /// Meters a retained message. Returns the exhausted rate limit, if any.
+    private func exceedsRetainRate(_ size: Int, _ tenant: TenantSlot) -> ResourceType? {
+        guard take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
+            return .totalRetainedMessagesPerSeconds
+        }
+        guard take(.totalRetainedBytesPerSecond, size, tenant) else {
+            return .totalRetainedBytesPerSecond
+        }
+        return nil
+    }
+
+    /// Reserves quota for a retained message until its range has accounted for it. If the quota is
+    /// exhausted, the message may only replace an existing retained message on its topic that is at
+    /// least as large.
+    private func reserveRetained(_ task: RetainTask, after previous: RetainTask?) {
+        let tenant = tenants[task.tenant]
+        // The message takes the place of the one before it, which has its own reservation.
+        let replaced = previous?.coveredBytes
+        if tenant.pointee.settings.totalRetainTopics != 0, replaced == nil {
+            if take(.totalRetainTopics, 1, task.tenant) {
+                task.reservedTopics = 1
+            } else {
+                task.exhausted = .totalRetainTopics
+            }
+        }
+        let growth = task.record.count - (replaced ?? 0)
+        if tenant.pointee.settings.totalRetainMessageSpaceBytes != 0, growth > 0 {
+            if take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
+                task.reservedBytes = growth
+            } else {
+                task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
+            }
+        }
+        if task.exhausted == nil { task.coveredBytes = task.record.count }
+    }
+
+    private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let publisher = message.publisher
+        events.report(.outOfTenantResource, task.tenant) {
+            record(task.tenant, [UInt8](publisher)) {
+                .session(.outOfTenantResource(resource: resource))
+            }
+        }
+    }
+
+    /// Handles the result of a task's command, and then those of its `queryReplacedWill`.
+    func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
+        if task.replacedWill != nil {
+            let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
+            if isDue || !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+            return
+        }
+        task.releaseQuota(&tenants)
+        switch status {
+        case .unknown:
+            reportRetainFailure(task)
+            if case .outbox = task.origin {
+                // Retry before any other message of the outbox. A later retry could replace a newer
+                // retained message.
+                finish(task.origin, .refused(.implementationSpecificError))
+            } else {
+                finish(task.origin, .unknown)
+            }
+            advanceRetained(task, .finished)
+        case .unavailable: retainRefused(task, .storeError)
+        case .done:
+            let first = RetainResultDecoder.results(result)?.first
+            let code = first?.code ?? .malformed
+            if code == .kept, case .outbox(let outbox) = task.origin {
+                willOutdated(task, outbox)
+            } else if code.isDone {
+                if code != .overtaken { reportRetained(task, code) }
+                MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
+                let isRouted = !task.isRetainOnly
+                if !isRouted { finish(task.origin, .noMatchingSubscribers) }
+                if isRouted, let bucket = first?.willBucket {
+                    task.replacedWill = (bucket, now + WorkerLimits.replacedWillTimeMax)
+                    return queryReplacedWill(task)
+                }
+                advanceRetained(task, isRouted ? .ready : .finished)
+            } else {
+                if let resource = task.exhausted { reportExhausted(resource, task) }
+                retainRefused(task, .retainRefused)
+            }
+        }
+    }
+
+    /// Asks whether the will that a message has replaced has reached its subscribers. If the
+    /// message overtook it, they would end up with the will, and the store with the message.
+    func queryReplacedWill(_ task: RetainTask) {
+        guard let (bucket, deadline) = task.replacedWill, now < deadline else {
+            return advanceRetained(task, .ready)
+        }
+        let query = InboxQuery.pendingWills(tenant: tenants.name(of: task.tenant), bucket: bucket)
+        let isSent =
+            client.canRetryQuery
+            && sendQuery(.inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
+        if !isSent, !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+    }
+
+    /// Handles a will whose topic has a newer retained message. A will that was held back is
+    /// dropped, so that subscribers agree with the store. Any other is still delivered.
+    private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
+        let endedAt = outbox.connectionEndedAt ?? .zero
+        let isLate =
+            messageTime.milliseconds > endedAt.milliseconds + WorkerLimits.promptWillMilliseconds
+        // A partition closes connections whose clients return at once.
+        let node = outbox.ready.flatMap { WillEnvelope($0.record).node }
+        let isFailover = host.clusterView.outside.contains { $0 == node }
+        guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
+            return advanceRetained(task, .ready)
+        }
+        let message = Message(record: task.record.bytes, tenant: task.tenant)
+        let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
+        let cause = EventCause("the will is late, and its topic has a newer retained message")
+        let reason = DropReason.willSuppressed
+        countDrop(reason, kind: .willDistError, task.tenant) {
+            record(task.tenant, outbox.publisher.clientID, because: cause) {
+                .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
+            }
+        }
+        advanceRetained(task, .finished)
+        finishOutbox(outbox, .noMatchingSubscribers)
+        outboxFannedOut(outbox)
+    }
+
+    /// Handles a message that cannot be retained because a quota is exceeded or the disk is full.
+    /// If no publisher waits for it, or it was already acknowledged, it is still delivered but not
+    /// retained. Otherwise the publisher gets an error and the message has no effect.
+    private func retainRefused(_ task: RetainTask, _ reason: DropReason) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let topic = message.topicText
+        let isRefused = reason != .storeError
+        let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
+        let cause = reason == .retainRefused ? task.exhausted?.cause : nil
+        countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
+            record(task.tenant, [UInt8](message.publisher), because: cause) {
+                isRefused
+                    ? .session(.retainedDropped(topic: topic, reason: reason))
+                    : .retain(
+                        .msgRetainedError(
+                            topic: topic, isWill: task.isWill, reason: reason.name))
+            }
+        }
+        switch task.origin {
+        case .none: advanceRetained(task, .ready)
+        case .outbox where isRefused, .group where isRefused:
+            advanceRetained(task, .ready)
+        case .outbox, .session, .batch, .group, .admin:
+            finish(
+                task.origin,
+                .refused(isRefused ? .quotaExceeded : .implementationSpecificError))
+            advanceRetained(task, .finished)
+        }
+    }
+
+    private func reportRetainFailure(_ task: RetainTask) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let topic = message.topicText
+        events.report(.msgRetainedError, task.tenant) {
+            record(task.tenant, [UInt8](message.publisher)) {
+                .retain(
+                    .msgRetainedError(
+                        topic: topic, isWill: task.isWill, reason: "the outcome is unknown"))
+            }
+        }
+    }
+
+    private func reportRetained(_ task: RetainTask, _ code: RetainCode) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        guard !ReservedTopics.isBrokerStatistic(message.topicName) else { return }
+        metrics.retainedSet &+= 1
+        let topic = message.topicText
+        let qos = Int(message.qos.rawValue)
+        let size = message.payload.count
+        let isCleared = code == .cleared || code == .absent
+        let kind: EventKind = isCleared ? .retainMsgCleared : .msgRetained
+        events.report(kind, task.tenant, debugMode: tenants.isDebugged(task.tenant)) {
+            record(task.tenant, [UInt8](message.publisher)) {
+                isCleared
+                    ? .retain(.retainMsgCleared(topic: topic, isWill: task.isWill))
+                    : .retain(.msgRetained(topic: topic, isWill: task.isWill, qos: qos, size: size))
+            }
+        }
+    }
+
+    /// Records the result of a commit, and routes the topic's messages up to the next open one.
+    private func advanceRetained(_ task: RetainTask, _ state: RetainTask.State) {
+        task.state = state
+        while let first = retainOrder.takeFirst(like: task) {
+            guard first.state == .ready else { continue }
+            var message = Message(
+                record: first.record.bytes, tenant: first.tenant, block: first.record)
+            if !cancel(message, first.origin) { route(&message, first.origin) }
+        }
+        for publisher in retainOrder.takeResumable(after: task) {
+            withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
+        }
+        guard departures.hasWaitingForRoutes else { return }
+        for departure in departures.takeRouted(task.queue.publisherHash) { depart(departure) }
+    }
+}

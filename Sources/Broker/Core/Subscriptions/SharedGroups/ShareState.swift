@@ -1,0 +1,447 @@
+import Base
+import Inbox
+import MQTT
+import RangeModel
+
+/// A session's membership in a shared group, as its worker sees it.
+///
+/// Owned by the session's `ShareState`. An in-flight operation (a take, a transfer or an
+/// acknowledgement) may keep it alive a little longer.
+final class GroupMembership {
+    /// The index in `ShareState.memberships`.
+    fileprivate var position = 0
+    let session: SessionRef
+    /// The group's inbox.
+    let group: SessionName
+    /// The member name under which the session joined. It identifies one incarnation of the
+    /// session.
+    let name: [UInt8]
+    /// The filter as subscribed, including the group prefix.
+    let filter: [UInt8]
+    /// The slot in the worker's filter table; nil for a persistent session.
+    let slot: UInt32?
+    /// The incarnation of a persistent session; nil for a transient one.
+    let incarnation: UInt64?
+    let clientID: [UInt8]
+    var options: SubscriptionOptions
+    var subscriptionID: UInt32
+    /// The sequences of the group's inbox that are leased to this member. Bounded by its credit.
+    var held: Set<UInt64> = []
+    /// The number of leases that the member may hold, further limited by the client's Receive
+    /// Maximum.
+    private(set) var creditMax = WorkerLimits.groupCreditMessages
+    /// The number of leased messages that the client has completed since the credit timer last
+    /// fired.
+    var finishedCount = 0
+    /// The number of take commands whose outcome is not known yet.
+    var openTakes = 0
+    /// Whether the session has left the group. The group is notified once no take is pending.
+    var isLeaving = false
+    /// Acknowledgements for the group's inbox, collected during a turn.
+    var acknowledgements: [AcknowledgeCommand.Entry] = []
+    /// The number of acknowledge commands to which the group's inbox has not responded yet.
+    var openAcknowledgements = 0
+    /// Set when the connection has closed: the final credit message for the group's inbox. It is
+    /// sent once all acknowledge and take commands have completed.
+    var finalCredit: GroupCreditMessage?
+    /// Whether this membership is in the worker's list of those with acknowledgements to send.
+    var isMarked = false
+    /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
+    var isGranted = false
+    var restriction = MemberRestriction()
+    /// The newest term in which a leader of the group's inbox has pushed to this member.
+    private var leaderTerm: UInt64 = 0
+
+    /// Returns nil if `filter` is not a shared subscription. `address` and `epoch` are those of the
+    /// session's worker.
+    init?(
+        _ session: SessionHandle, tenant: [UInt8], _ address: WorkerAddress, _ epoch: LivenessEpoch,
+        filter: [UInt8], slot: UInt32?, options: SubscriptionOptions, subscriptionID: UInt32
+    ) {
+        guard let shared = SharedName(filter) else { return nil }
+        let incarnation = session.pointee.stored?.incarnation
+        self.session = session.ref
+        self.incarnation = incarnation
+        group = shared.inbox(tenant)
+        name =
+            incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
+            ?? GroupMemberName.transient(address, epoch, connectionToken: session.token)
+        clientID = session.pointee.clientID
+        self.filter = filter
+        self.slot = slot
+        self.options = options
+        self.subscriptionID = subscriptionID
+    }
+
+    /// Returns false for the push of a former leader whose successor has pushed already. That one
+    /// leases the stored messages again, and these copies would arrive behind newer messages.
+    func acceptsPush(in term: UInt64?) -> Bool {
+        guard let term else { return true }
+        leaderTerm = max(leaderTerm, term)
+        return term == leaderTerm
+    }
+
+    /// Sets the credit to the number of messages that the member completed since the last credit
+    /// timer. With more credit, messages would wait at a slow client while other members are free.
+    func adjustCreditToRate() {
+        creditMax = min(
+            max(finishedCount, WorkerLimits.groupCreditMessages),
+            WorkerLimits.groupCreditMessagesMax)
+        finishedCount = 0
+    }
+
+    /// Doubles the credit if the member has completed at least that many messages. Returns whether
+    /// it did.
+    func raiseCredit() -> Bool {
+        let raised = min(creditMax * 2, WorkerLimits.groupCreditMessagesMax)
+        guard raised > creditMax, finishedCount >= raised else { return false }
+        creditMax = raised
+        return true
+    }
+
+    /// The delivery options with which this member receives a message.
+    func delivery(_ qos: QoS, retain: Bool) -> Delivery {
+        Delivery(
+            qos: min(qos, options.maximumQoS), retain: options.retainAsPublished && retain,
+            subscriptionIDs: SubscriptionIDs(one: subscriptionID))
+    }
+}
+
+/// A message that a transient session received as a shared-group member and has not acknowledged.
+struct SharedInFlightMessage {
+    let membership: GroupMembership
+    /// The message's sequence in the group's inbox, or 0 if it was delivered directly. A directly
+    /// delivered message goes to the group's inbox if the connection closes before it is
+    /// acknowledged [MQTT-4.8.2-4].
+    let sequence: UInt64
+    let qos: QoS
+    /// The holder of this value owns one reference.
+    let record: SharedBlock
+
+    /// A copy of this value for use after the message has left the group's inbox.
+    var withoutLease: SharedInFlightMessage {
+        SharedInFlightMessage(membership: membership, sequence: 0, qos: qos, record: record)
+    }
+}
+
+/// QoS 1 messages that were delivered directly to a transient session and are consecutive in its
+/// outbound window. They are kept until all of them are acknowledged. If the connection closes
+/// first, the unacknowledged ones go to the group's inbox [MQTT-4.8.2-4].
+struct SharedInFlightBatch {
+    let membership: GroupMembership
+    /// The outbound window sequence of the first of the `count` messages.
+    let first: UInt64
+    let count: Int
+    /// The record of one message, or a `EncodedPublishBatch`. The holder of this value owns one
+    /// reference.
+    let block: SharedBlock
+    let isRecord: Bool
+    /// How many messages, starting at `first`, were complete at the last check.
+    var finishedCount = 0
+}
+
+/// A message that is being returned from a shared-group member to the group's inbox.
+final class GroupReturn {
+    let group: SessionName
+    let record: SharedBlock
+    /// Lets the inbox recognize a QoS 2 message that is sent again after an unknown outcome.
+    var source: OutboxSource?
+
+    init(group: SessionName, record: SharedBlock) {
+        record.retain()
+        self.group = group
+        self.record = record
+    }
+
+    convenience init(_ flight: SharedInFlightMessage) {
+        self.init(group: flight.membership.group, record: flight.record)
+    }
+
+    deinit { record.release() }
+}
+
+/// The messages that are being returned to one group's inbox, oldest first. Many are in flight at
+/// once while the inbox accepts them. While it is full, one is retried at intervals.
+///
+/// These messages have been acknowledged to their publishers. None is dropped as long as the total
+/// size of the return queues on the members' worker is within `WorkerLimits.groupReturnBytesMax`.
+final class GroupReturnQueue {
+    let group: SessionName
+    /// The waiting messages, starting at index `head`.
+    private var waiting: [GroupReturn?] = []
+    private var head = 0
+    /// The number of messages in flight to the inbox. Its limit, `openMax`, is 0 from a rejection
+    /// until the next retry, and grows by one with each completed message.
+    private var openCount = 0
+    private var openMax = WorkerLimits.groupReturnsMax
+    /// Whether this queue is in the worker's retry list.
+    private var isRetried = false
+    /// The number of retries to skip after the next rejection. Reset to 0 when a message completes.
+    private var pause = 0
+    /// The number of retries to skip before the next attempt.
+    private var skips = 0
+
+    init(group: SessionName) { self.group = group }
+
+    var isDone: Bool { openCount == 0 && !isRetried && head == waiting.count }
+
+    func append(_ task: GroupReturn) { waiting.append(task) }
+
+    /// Takes the next message to send. Returns nil if none may be sent now.
+    func next() -> GroupReturn? {
+        guard openCount < openMax, head < waiting.count else { return nil }
+        openCount += 1
+        let task = waiting[head]
+        waiting[head] = nil
+        head += 1
+        if head * 2 > waiting.count {
+            waiting.removeFirst(head)
+            head = 0
+        }
+        return task
+    }
+
+    /// Records that a message has completed: it is in the inbox, or no longer has a receiver.
+    func finishOne() {
+        openCount -= 1
+        openMax = min(openMax + 1, WorkerLimits.groupReturnsMax)
+        pause = 0
+        skips = 0
+    }
+
+    /// Requeues a message that the inbox has rejected, behind the others, which may still fit.
+    /// Returns true if the caller must schedule a retry.
+    func refuse(_ task: GroupReturn) -> Bool {
+        openCount -= 1
+        openMax = 0
+        waiting.append(task)
+        guard !isRetried else { return false }
+        isRetried = true
+        skips = pause
+        pause = min(pause * 2 + 1, WorkerLimits.refusedPauseMax)
+        return true
+    }
+
+    /// Returns false if this retry is skipped. With `isUrgent` it is never skipped: the waiting
+    /// messages exceed their limit, and some can be dropped only after the inbox reports that it is
+    /// full.
+    func retry(isUrgent: Bool) -> Bool {
+        guard skips == 0 || isUrgent else {
+            skips -= 1
+            return false
+        }
+        skips = 0
+        isRetried = false
+        openMax = max(openMax, 1)
+        return true
+    }
+}
+
+/// An entry of a group's inbox that is being delivered to the member that holds its lease.
+final class GroupLease {
+    let membership: GroupMembership
+    /// The incarnation of the group's inbox.
+    let incarnation: UInt64
+    let sequence: UInt64
+    /// The QoS and retain flag with which the member receives the message.
+    let qos: QoS
+    let retain: Bool
+    let record: SharedBlock
+    /// The queue of leases that this one must not overtake, or nil if there can be none.
+    var line: OrderedLeaseQueue?
+    /// Whether the message may be delivered to the member; nil until that is known.
+    var isGranted: Bool?
+
+    init(
+        membership: GroupMembership, incarnation: UInt64, sequence: UInt64, qos: QoS,
+        retain: Bool, record: SharedBlock
+    ) {
+        self.membership = membership
+        self.incarnation = incarnation
+        self.sequence = sequence
+        self.qos = qos
+        self.retain = retain
+        self.record = record
+    }
+
+    deinit { record.release() }
+}
+
+/// A session's state as a member of shared groups. Allocated with its first membership.
+///
+/// Bounded by the session's subscriptions, its outbound window and its queue. `runs` is also
+/// bounded by the queue's byte limit plus one run.
+final class ShareState {
+    /// In join order. Also indexed by filter, by slot, and by the ID of the group's inbox.
+    private(set) var memberships: [GroupMembership] = []
+    /// Created when a client in several groups gets its first QoS 2 lease.
+    lazy var orderedLeases = OrderedLeaseQueue()
+    private var byFilter: [[UInt8]: GroupMembership] = [:]
+    private var bySlot: [UInt32: GroupMembership] = [:]
+    /// Caches the last lookup by slot, because members of a busy group are looked up repeatedly.
+    private var latest: GroupMembership?
+    private var byGroup: [[UInt8]: GroupMembership] = [:]
+    /// A transient session's leased messages that are sent but not complete, keyed by outbound
+    /// window sequence.
+    var flights: [UInt64: SharedInFlightMessage] = [:]
+    /// A transient session's directly delivered messages that are sent but not complete, starting
+    /// at index `runHead`.
+    private var runs: [SharedInFlightBatch] = []
+    private var runHead = 0
+    /// The total size of `runs` in bytes.
+    private(set) var runBytes = 0
+    /// The number of runs that had an incomplete message at the last full scan. `acknowledgedCount`
+    /// is the number of messages that the member has acknowledged since then.
+    private var unfinishedRuns = 0
+    private var acknowledgedCount = 0
+    /// A persistent session's group messages that are sent but not complete, keyed by packet ID.
+    /// They are not part of the session's own queue and do not outlive the connection.
+    var leased: [UInt16: SharedInFlightMessage] = [:]
+    private var lastLeased = InboxLimits.leasedPacketIDs.lowerBound
+    /// Group messages that are waiting in the session's queue, keyed by the number from
+    /// `addWaiting`.
+    var waiting: [UInt32: SharedInFlightMessage] = [:]
+    private var lastWaiting: UInt32 = 0
+    /// The workers that were told to skip this member, each with the route token by which it knows
+    /// the member.
+    var workersNotifiedBusy: [RemoteMember] = []
+    var backlog = MemberBacklog()
+
+    deinit {
+        for run in takeRuns() { run.block.release() }
+        for flight in flights.values { flight.record.release() }
+        for flight in leased.values { flight.record.release() }
+        for flight in waiting.values { flight.record.release() }
+    }
+
+    func membership(slot: UInt32) -> GroupMembership? {
+        if let latest, latest.slot == slot { return latest }
+        latest = bySlot[slot]
+        return latest
+    }
+
+    /// Whether the access rules would now refuse the subscription in this slot.
+    @inline(never)
+    func isRevoked(slot: UInt32) -> Bool { membership(slot: slot)?.restriction.level == .revoked }
+
+    func membership(filter: [UInt8]) -> GroupMembership? { byFilter[filter] }
+
+    func membership(group: SessionName) -> GroupMembership? { byGroup[group.clientID] }
+
+    /// The membership in the group that has this `OrderedGroupMark`.
+    func membership(mark: UInt32) -> GroupMembership? {
+        memberships.first { OrderedGroupMark.of($0.group.clientID) == mark }
+    }
+
+    func add(_ membership: GroupMembership) {
+        membership.position = memberships.count
+        memberships.append(membership)
+        byFilter[membership.filter] = membership
+        byGroup[membership.group.clientID] = membership
+        if let slot = membership.slot { bySlot[slot] = membership }
+    }
+
+    /// The session must have the membership.
+    func remove(_ membership: GroupMembership) {
+        memberships.last?.position = membership.position
+        memberships.swapAt(membership.position, memberships.count - 1)
+        memberships.removeLast()
+        byFilter[membership.filter] = nil
+        byGroup[membership.group.clientID] = nil
+        if let slot = membership.slot { bySlot[slot] = nil }
+        latest = nil
+    }
+
+    /// Removes and returns all memberships.
+    func removeAll() -> [GroupMembership] {
+        byFilter = [:]
+        bySlot = [:]
+        latest = nil
+        byGroup = [:]
+        defer { memberships = [] }
+        return memberships
+    }
+
+    func append(_ run: SharedInFlightBatch) {
+        runs.append(run)
+        runBytes += run.block.count
+    }
+
+    /// Records `count` further acknowledgements from the member, and releases the runs that are
+    /// entirely before `base` of the outbound window.
+    func endRuns(before base: UInt64, acknowledged count: Int) {
+        acknowledgedCount += count
+        while runHead < runs.count, runs[runHead].first + UInt64(runs[runHead].count) <= base {
+            runBytes -= runs[runHead].block.count
+            runs[runHead].block.release()
+            runHead += 1
+        }
+        if runHead == runs.count {
+            runs.removeAll(keepingCapacity: true)
+            runHead = 0
+        } else if runHead >= 1_024 {
+            runs.removeFirst(runHead)
+            runHead = 0
+        }
+    }
+
+    /// Releases the runs that are complete even though an earlier message is not. This scans all
+    /// runs, so it is skipped until an eighth of the runs left by the last scan could be complete.
+    func endRuns(unless isOpen: (UInt64) -> Bool) {
+        guard acknowledgedCount * 8 >= unfinishedRuns else { return }
+        acknowledgedCount = 0
+        for var run in takeRuns() {
+            while run.finishedCount < run.count, !isOpen(run.first + UInt64(run.finishedCount)) {
+                run.finishedCount += 1
+            }
+            if run.finishedCount < run.count { append(run) } else { run.block.release() }
+        }
+        unfinishedRuns = runs.count
+    }
+
+    /// Removes and returns all runs in sending order. The caller takes over their references.
+    func takeRuns() -> ArraySlice<SharedInFlightBatch> {
+        defer {
+            runs = []
+            runHead = 0
+            runBytes = 0
+        }
+        return runs[runHead...]
+    }
+
+    /// Whether one of the packet IDs reserved for leases is free.
+    var hasLeasedID: Bool { leased.count < InboxLimits.leasedPacketIDs.count }
+
+    /// Returns a free packet ID from those reserved for leases.
+    func nextLeasedID() -> UInt16 {
+        let ids = InboxLimits.leasedPacketIDs
+        invariant(hasLeasedID, "all \(leased.count) packet IDs for leases are in use")
+        repeat {
+            lastLeased = ids.contains(lastLeased &+ 1) ? lastLeased + 1 : ids.lowerBound
+        } while leased[lastLeased] != nil
+        return lastLeased
+    }
+
+    /// Stores a queued group message and returns the number by which the session's queue refers to
+    /// it.
+    func addWaiting(_ flight: SharedInFlightMessage) -> UInt32 {
+        lastWaiting = lastWaiting == .max ? 1 : lastWaiting + 1
+        waiting[lastWaiting] = flight
+        return lastWaiting
+    }
+
+    func takeWaiting(_ number: UInt32) -> SharedInFlightMessage? {
+        waiting.removeValue(forKey: number)
+    }
+
+    /// Updates the session's flag `sharesFull`. The member gets nothing more from its groups while
+    /// its unacknowledged bytes are at the policy's limit, or while no packet id is free for a
+    /// lease.
+    func refreshIsFull(_ session: SessionHandle, _ policy: SessionQueuePolicy) {
+        let bytesMax = policy.sharedBytesMax
+        if runBytes >= bytesMax {
+            endRuns(unless: { session.pointee.windows.outbound.phase(of: $0) != .finished })
+        }
+        session.pointee.flags.set(.sharesFull, to: runBytes >= bytesMax || !hasLeasedID)
+    }
+}

@@ -1,0 +1,317 @@
+import Base
+import Inbox
+import MQTT
+import Policy
+import RangeModel
+
+/// Handles messages that group inboxes lease to members on this worker. A message is sent to the
+/// client, or inserted into the member's inbox if it is QoS 2 for a persistent session. The lease
+/// is acknowledged after the client has acknowledged the message.
+///
+/// ```
+///   groupPush -> receiveLease -> QoS 0: sent, acknowledged
+///                            \-> QoS 1: sent, acknowledged on PUBACK
+///                            \-> QoS 2: take -> taken
+///                                         -> transient: sent, acknowledged on PUBREC
+///                                        \-> persistent: transfer -> transferred
+/// ```
+/// A message that was published with QoS 2, or with QoS 0 and then stored, is taken first even if
+/// it is sent with QoS 0. Otherwise a new leader would lease it again, and it must never be
+/// delivered twice (MQTT 5.0, 3.8.4).
+extension Worker {
+    /// Handles messages that a group's inbox has leased to a member on this worker.
+    func receiveGroupPush(_ body: RawSpan) {
+        guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        metrics.groupPushes &+= UInt64(push.entries.count)
+        let member = SessionRef(token: push.connectionToken)
+        if find(member) == nil { resendFinalCredit(push) }
+        withSession(member) { session in
+            guard let share = session.pointee.cold?.share,
+                let membership = share.membership(group: push.group)
+            else { return }
+            // The client is no longer authorized. Disconnecting it passes its leases to other
+            // members.
+            guard !isAccessRevoked(session) else {
+                return disconnectUnauthorized(session)
+            }
+            guard membership.acceptsPush(in: push.term) else {
+                metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
+                return
+            }
+            for entry in push.entries {
+                receiveLease(entry, push.incarnation, membership, share, session)
+                guard session.pointee.phase == .live else { return }
+            }
+        }
+    }
+
+    /// Handles a push for a closed connection, whose final credit may have been lost. The final
+    /// credit is resent after a delay so that it follows the connection's acknowledgements.
+    /// Otherwise QoS 1 messages could be delivered twice.
+    private func resendFinalCredit(_ push: GroupPushMessage) {
+        let finalCredit = GroupCreditMessage(
+            group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
+        if case .finalCredit(finalCredit)? = operations.lastRetry { return }
+        retryLater(.finalCredit(finalCredit))
+    }
+
+    private func receiveLease(
+        _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
+        _ share: ShareState, _ session: SessionHandle
+    ) {
+        let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        let delivery = membership.delivery(published, retain: entry.flags.retain)
+        if session.pointee.flags.contains(.checksDelivery),
+            refusesLease(entry, delivery.qos, membership, session)
+        {
+            return
+        }
+        let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
+        let mustTake = !mayRepeat && entry.sequence != 0
+        if delivery.qos == .atMostOnce, !mustTake {
+            entry.record.withUnsafeBytes { record in
+                var message = Message(record: record, tenant: session.pointee.tenant)
+                deliver(&message, delivery, to: session)
+            }
+            guard entry.sequence != 0 else { return }
+            membership.finishedCount += 1
+            return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
+        }
+        guard membership.held.insert(entry.sequence).inserted else { return }
+        let lease = GroupLease(
+            membership: membership, incarnation: incarnation, sequence: entry.sequence,
+            qos: delivery.qos, retain: delivery.retain,
+            record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
+        if published == .exactlyOnce, share.memberships.count > 1 {
+            share.orderedLeases.append(lease)
+        }
+        if mustTake {
+            membership.openTakes += 1
+            take(lease)
+        } else if lease.line != nil {
+            membership.openTakes += 1
+            settle(lease, isGranted: true)
+        } else {
+            carryOut(lease, session)
+        }
+    }
+
+    func take(_ lease: GroupLease) {
+        let membership = lease.membership
+        let command = GroupTakeCommand(
+            group: membership.group, member: membership.name,
+            sequences: [lease.sequence])
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group), .groupTake(lease)
+        ) { InboxCommand.groupTake(command).encode(into: &$0) }
+        if !isAccepted { retryLater(.take(lease)) }
+    }
+
+    /// Handles the response to a take command, which assigns the message to this member. A nil
+    /// `result` means that the inbox rejected the command, because the group no longer exists or no
+    /// longer has this member.
+    func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
+        guard isDone else { return retryLater(.take(lease)) }
+        settle(lease, isGranted: result?.statuses.first == .ok)
+    }
+
+    private func settle(_ lease: GroupLease, isGranted: Bool) {
+        lease.isGranted = isGranted
+        guard let line = lease.line else { return finishTake(lease) }
+        while let next = line.removeFirstIfSettled() { finishTake(next) }
+    }
+
+    private func finishTake(_ lease: GroupLease) {
+        let membership = lease.membership
+        membership.openTakes -= 1
+        defer {
+            if membership.isLeaving { leaveWhenSettled(membership) }
+            sendFinalCredit(of: membership)
+        }
+        guard lease.isGranted == true else {
+            membership.held.remove(lease.sequence)
+            return
+        }
+        // A persistent member gets QoS 2 through its own inbox, whatever the state of the
+        // connection.
+        if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
+            return transfer(lease, incarnation)
+        }
+        let message = Message(
+            record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
+        guard let session = find(membership.session), session.pointee.phase == .live,
+            !isAccessRevoked(session),
+            sendBuffer.versions.active < .isolation
+                || mayRead(message, lease.qos, membership, session)
+        else {
+            // Nothing was sent, so the message can go to another member.
+            groupAcknowledgements.add(membership, lease.sequence, .released)
+            return
+        }
+        carryOut(lease, session)
+    }
+
+    /// Delivers a leased message that now belongs to this member.
+    private func carryOut(_ lease: GroupLease, _ session: SessionHandle) {
+        var message = Message(
+            record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
+        let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
+        if lease.qos == .atMostOnce {
+            deliver(&message, delivery, to: session)
+            return groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        }
+        guard let share = session.pointee.cold?.share,
+            permitsDelivery(message, lease.qos, session)
+        else {
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            return
+        }
+        lease.record.retain()
+        let flight = SharedInFlightMessage(
+            membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
+            record: lease.record)
+        frames.removeAll()
+        isFanOut = false
+        send(&message, delivery, flight, share, session)
+    }
+
+    /// Inserts a leased QoS 2 message into the member's own inbox, where it is pushed, resumed and
+    /// released like any other message. The insert has its own source identity, so a retry is
+    /// deduplicated. It never evicts other messages. If the inbox is full, the lease waits and the
+    /// group's later messages go to other members.
+    func transfer(_ lease: GroupLease, _ incarnation: UInt64) {
+        let membership = lease.membership
+        let group = membership.group.clientID.withUnsafeBytes { BucketHash.hash($0) }
+        let source = OutboxSource(
+            identity: group &+ lease.sequence &* 0x9E37_79B9_7F4A_7C15,
+            origin: lease.incarnation, sequence: 1)
+        let message = Message(
+            record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
+        guard let slot = tenants.register(tenantOf: message) else { return }
+        inserts.begin(
+            tenant: membership.group.tenant, source: source,
+            expiry: message.remainingSeconds(messageTime), terms: insertTerms(slot))
+        membership.clientID.withUnsafeBytes { clientID in
+            let receiver = StoredReceiver(
+                clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
+                retainAsPublished: lease.retain,
+                subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
+            let options = DeliveryOptions(
+                qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
+            inserts.add(receiver, options, message, by: client)
+        }
+        inserts.forEach { batch in
+            let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
+            task.lease = lease
+            if !propose(batch, task) { retryLater(.transfer(lease, incarnation)) }
+        }
+    }
+
+    /// Handles the outcome of a transfer to the member's own inbox. Transferred leases are
+    /// acknowledged to the group only after the client has finished as many messages. This keeps a
+    /// slow member from draining the group's inbox into its own.
+    func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
+        let stored = find(lease.membership.session).flatMap { $0.pointee.stored }
+        switch outcome {
+        case .stored, .storedCongested:
+            if let stored {
+                stored.transferred.append((lease.membership, lease.sequence))
+            } else {
+                groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            }
+        case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .rejected:
+            // If the connection has closed, the taken message is leased again to the member's next
+            // connection.
+            guard let stored else { return }
+            guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
+            reportOverflow(task, 0, isOldest: false, 1)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        case .expired:
+            countStored(.expired, task, 1)
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        case .duplicate, .storedDroppingOldest, .qos0NotQueued:
+            // The client's queue did not grow, so no additional client acknowledgement will release
+            // this lease.
+            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        case .noSession: groupAcknowledgements.add(lease.membership, lease.sequence, .released)
+        case nil:
+            // The message may already be stored. Retrying is safe, because the inbox deduplicates
+            // it.
+            if let incarnation = lease.membership.incarnation {
+                retryLater(.transfer(lease, incarnation))
+            }
+            return
+        }
+        guard let stored, stored.refused.first === lease else { return }
+        stored.refused.removeFirst()
+        stored.refusedPause = 0
+        transferRefused(lease.membership.session)
+    }
+
+    /// Schedules a retry because the member's own inbox is full. The member keeps the lease, so
+    /// later messages go to other members.
+    private func wait(_ lease: GroupLease, _ stored: StoredState) {
+        if stored.refused.first !== lease { stored.refused.append(lease) }
+        guard stored.refused.first === lease else { return }
+        // Each attempt is written to the Raft log, so back off exponentially.
+        stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
+        retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
+    }
+
+    /// Retries the first transfer that the member's full inbox rejected. Leases from groups that
+    /// the member has left are discarded, because such a group has dropped the messages that the
+    /// member had taken.
+    func transferRefused(_ member: SessionRef) {
+        guard let session = find(member), let stored = session.pointee.stored
+        else { return }
+        let share = session.pointee.cold?.share
+        stored.refused.removeAll { share?.membership(group: $0.membership.group) == nil }
+        guard let lease = stored.refused.first else { return }
+        transfer(lease, stored.incarnation)
+    }
+
+    // MARK: Acknowledging
+
+    /// Called at the end of the turn. Proposes one command for each membership that has pending
+    /// acknowledgements.
+    func flushGroupAcknowledgements() {
+        for membership in groupAcknowledgements.take() {
+            membership.isMarked = false
+            flushAcknowledgements(of: membership)
+            updateCredit(membership)
+        }
+    }
+
+    func flushAcknowledgements(of membership: GroupMembership) {
+        let entries = membership.acknowledgements
+        guard !entries.isEmpty else { return }
+        membership.acknowledgements = []
+        let command = AcknowledgeCommand(
+            tenant: membership.group.tenant,
+            items: [
+                AcknowledgeCommand.Item(
+                    clientID: membership.group.clientID, ownerEpoch: .none, entries: entries)
+            ])
+        membership.openAcknowledgements += 1
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group),
+            .groupAcknowledge(membership, entries)
+        ) { InboxCommand.acknowledge(command).encode(into: &$0) }
+        if !isAccepted { groupAcknowledged(membership, entries, isDone: false) }
+    }
+
+    func groupAcknowledged(
+        _ membership: GroupMembership, _ entries: [AcknowledgeCommand.Entry], isDone: Bool
+    ) {
+        membership.openAcknowledgements -= 1
+        guard !isDone else {
+            for entry in entries { membership.held.remove(entry.sequence) }
+            return sendFinalCredit(of: membership)
+        }
+        membership.acknowledgements = entries + membership.acknowledgements
+        retryLater(.acknowledge(membership))
+    }
+}

@@ -1,0 +1,241 @@
+import Base
+import Policy
+import RangeModel
+
+/// The tenants that one worker has served: their slots, settings and quota accounts.
+///
+/// Owned by one worker. Slots are never freed, so names and records keep their addresses. Slot 0
+/// is the default tenant, which also counts the events of clients whose tenant is not known yet.
+/// Bounded by `TenantCache.limit`.
+struct TenantRegistry: ~Copyable {
+    private var cache = TenantCache()
+    /// The UTF-8 bytes of each tenant's name, by slot.
+    private var names: [[UInt8]] = []
+    private let store: TenantStore
+    private let accounts: TenantAccountTable
+    private let gate: ResourceGate
+    /// The usage that this worker's range replicas have counted since `publishUsage`.
+    private let ledger: UsageLedger
+    /// The change of session memory since `publishUsage`, in bytes by slot.
+    private var memoryChanges: [Int] = []
+    private var slotsWithMemoryChanges: [TenantSlot] = []
+    /// The bytes in the queues of this worker's transient sessions.
+    private(set) var queuedBytes = 0
+    private var settingChangesSeen: UInt64 = 0
+    /// Whether any tenant is in debug mode. Per-message events are built only then.
+    private(set) var isAnyDebugged = false {
+        didSet { isAnyObserved = isAnyDebugged || !watched.isEmpty }
+    }
+    /// The tenants that have a running watch. Bounded by `DiagnosticLimits.tracesMax`.
+    var watched: [TenantName] = [] {
+        didSet { isAnyObserved = isAnyDebugged || !watched.isEmpty }
+    }
+    /// Whether `isObserved` can be true. The message path checks only this flag.
+    private(set) var isAnyObserved = false
+
+    init(_ options: WorkerOptions, ledger: UsageLedger) {
+        store = options.tenants
+        accounts = options.accounts
+        gate = ResourceGate(options.throttler)
+        self.ledger = ledger
+        _ = register(.standard)
+    }
+
+    // MARK: Slots
+
+    var count: Int { cache.count }
+
+    @inline(__always)
+    subscript(_ slot: TenantSlot) -> UnsafeMutablePointer<TenantRecord> { cache[slot] }
+
+    func name(of slot: TenantSlot) -> [UInt8] { names[Int(slot.index)] }
+
+    /// Returns the name without a reference count. The bytes live as long as the registry.
+    @inline(__always)
+    func nameBytes(of slot: TenantSlot) -> UnsafeRawBufferPointer {
+        names[Int(slot.index)].withUnsafeBytes { $0 }
+    }
+
+    /// Returns nil if the tenant has not been registered on this worker.
+    func slot(of name: TenantName) -> TenantSlot? { cache.slot(of: name) }
+
+    /// Returns the tenant's slot, and creates it if necessary. Returns nil if the registry is full.
+    mutating func register(_ name: TenantName) -> TenantSlot? {
+        let (store, accounts) = (store, accounts)
+        let found = cache.slot(
+            of: name, settings: store.settings(for: name), account: accounts.account(of: name))
+        guard let slot = found else { return nil }
+        if Int(slot.index) == names.count {
+            names.append(Array(name.text.utf8))
+            isAnyDebugged = isAnyDebugged || isDebugged(slot)
+        }
+        return slot
+    }
+
+    /// Like `register`, for the tenant that is named in a message's record.
+    mutating func register(tenantOf message: borrowing Message) -> TenantSlot? {
+        guard let name = TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)) else {
+            return nil
+        }
+        return register(name)
+    }
+
+    /// Whether the configuration allows clients of this tenant.
+    func admits(_ name: TenantName) -> Bool { store.admits(name) }
+
+    /// Whether the operator has configured this tenant.
+    func isKnown(_ name: TenantName) -> Bool { store.isKnown(name) }
+
+    /// Whether a slot is available. Half of the slots are reserved for configured tenants.
+    func hasRoom(for name: TenantName) -> Bool {
+        cache.hasRoom(for: name, isKnown: store.isKnown(name))
+    }
+
+    func totals(of metrics: borrowing EventMetrics) -> EventTotals { metrics.snapshot(cache) }
+
+    // MARK: Settings
+
+    /// Returns the newest settings, which the tenant's record gets at the end of the turn.
+    func settings(for name: TenantName) -> TenantSettings { store.settings(for: name) }
+
+    @inline(__always)
+    func queuePolicy(_ slot: TenantSlot) -> SessionQueuePolicy { SessionQueuePolicy(cache[slot]) }
+
+    /// Whether `ClusterWideSharedGroups` names a group.
+    @inline(never)
+    func isClusterWide(_ group: UnsafeRawBufferPointer, _ slot: TenantSlot) -> Bool {
+        cache[slot].pointee.settings.clusterWideGroups.contains(group)
+    }
+
+    func isDebugged(_ slot: TenantSlot) -> Bool {
+        Int(slot.index) < cache.count && cache[slot].pointee.settings.debugModeEnabled
+    }
+
+    /// Whether the tenant's messages must be routed one by one, for events or for a watch.
+    @inline(never)
+    func isObserved(_ slot: TenantSlot) -> Bool {
+        isAnyDebugged || watched.contains(cache[slot].pointee.name)
+    }
+
+    var hasStaleSettings: Bool { store.epoch != cache.epoch }
+
+    /// Copies the newest settings into the records. Returns the tenants whose settings differ.
+    mutating func refreshSettings() -> [TenantSlot] {
+        let store = store
+        let changed = cache.refresh(epoch: store.epoch) { store.settings(for: $0) }
+        isAnyDebugged = (0..<count).contains { isDebugged(TenantSlot(Int32($0))) }
+        return changed
+    }
+
+    /// Returns the changes of settings that this worker has not reported yet.
+    mutating func takeSettingChanges() -> [TenantChange] {
+        store.takeChanges(since: &settingChangesSeen)
+    }
+
+    // MARK: Quotas
+
+    /// Takes `amount` of a resource if the tenant's limit and the throttler allow it.
+    func take(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot, now: Instant) -> Bool {
+        gate.take(resource, amount, cache[slot], now: now)
+    }
+
+    func giveBack(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot) {
+        if amount > 0 { cache[slot].pointee.account.giveBack(resource, amount) }
+    }
+
+    /// Whether the tenant has reached the limit of a total. Takes nothing.
+    func isUsedUp(_ resource: ResourceType, _ slot: TenantSlot) -> Bool {
+        let record = cache[slot]
+        let limit = resource.limit(record.pointee.settings)
+        return limit > 0 && record.pointee.account.used(resource) >= limit
+    }
+
+    /// How far the tenant's queues may grow. A tenant without a slot counts as having no usage.
+    func backlogAllowance(_ slot: TenantSlot?, _ space: NodeLoad.QueueSpace) -> BacklogAllowance {
+        guard let slot else { return BacklogAllowance(used: 0, quota: 0, space) }
+        let record = cache[slot]
+        return BacklogAllowance(
+            used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
+            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space)
+    }
+
+    /// Whether an embedding program has installed a throttler.
+    var hasThrottler: Bool { gate.isGuarded }
+
+    /// Asks only the throttler, about an amount that has been used already.
+    func isThrottled(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot) -> Bool {
+        gate.refuses(resource, amount, cache[slot])
+    }
+
+    /// Counts a new connection. Returns the exhausted resource, or nil if the connection fits.
+    func takeConnection(_ session: SessionHandle, now: Instant) -> ResourceType? {
+        let slot = session.pointee.tenant
+        guard take(.totalConnectPerSecond, 1, slot, now: now) else { return .totalConnectPerSecond }
+        guard take(.totalConnections, 1, slot, now: now) else { return .totalConnections }
+        guard take(.totalSessionMemoryBytes, Self.fixedBytes(session), slot, now: now) else {
+            giveBack(.totalConnections, 1, slot)
+            return .totalSessionMemoryBytes
+        }
+        session.pointee.flags.insert(.tenantCounted)
+        return nil
+    }
+
+    /// Returns what `takeConnection` took, and the memory of the session's queue.
+    mutating func giveBackConnection(_ session: SessionHandle) {
+        guard session.pointee.flags.contains(.tenantCounted) else { return }
+        session.pointee.flags.remove(.tenantCounted)
+        giveBack(.totalConnections, 1, session.pointee.tenant)
+        countMemory(-session.pointee.windows.queue.byteCount, session.pointee.tenant)
+        changeMemory(by: -Self.fixedBytes(session), session.pointee.tenant)
+    }
+
+    /// The memory of a session without its queue. It does not change after CONNECT.
+    private static func fixedBytes(_ session: SessionHandle) -> Int {
+        MemoryLayout<Session>.stride + session.pointee.names.clientID.count
+            + session.pointee.names.principal.count
+    }
+
+    // MARK: Usage
+
+    /// Records that a session's queue has grown by `amount` bytes, which may be negative.
+    mutating func countMemory(_ amount: Int, _ slot: TenantSlot) {
+        queuedBytes &+= amount
+        if amount != 0 { changeMemory(by: amount, slot) }
+    }
+
+    /// The shared account is updated only once per turn.
+    private mutating func changeMemory(by amount: Int, _ slot: TenantSlot) {
+        let index = Int(slot.index)
+        while memoryChanges.count <= index { memoryChanges.append(0) }
+        if memoryChanges[index] == 0 { slotsWithMemoryChanges.append(slot) }
+        memoryChanges[index] += amount
+    }
+
+    var hasUnpublishedUsage: Bool { !slotsWithMemoryChanges.isEmpty || !ledger.isUnchanged }
+
+    /// Adds this turn's changes to the accounts that all workers share.
+    mutating func publishUsage(to nodeLoad: NodeLoad) {
+        if !slotsWithMemoryChanges.isEmpty { publishMemory() }
+        guard !ledger.isUnchanged else { return }
+        ledger.drain { name, changes in
+            nodeLoad.addQueuedBytes(changes.storedBytes)
+            guard let name = name.withRawSpan({ TenantName(bytes: $0) }) else { return }
+            let account = accounts.account(of: name)
+            account.adjust(.totalPersistentSessions, by: changes.storedSessions)
+            account.adjust(.totalPersistentSessionSpaceBytes, by: changes.storedBytes)
+            account.adjust(.totalPersistentSubscriptions, by: changes.subscriptions)
+            account.adjust(.totalSharedSubscriptions, by: changes.sharedSubscriptions)
+            account.adjust(.totalRetainTopics, by: changes.retainedTopics)
+            account.adjust(.totalRetainMessageSpaceBytes, by: changes.retainedBytes)
+        }
+    }
+
+    private mutating func publishMemory() {
+        for slot in slotsWithMemoryChanges {
+            let amount = memoryChanges[Int(slot.index)]
+            memoryChanges[Int(slot.index)] = 0
+            cache[slot].pointee.account.adjust(.totalSessionMemoryBytes, by: amount)
+        }
+        slotsWithMemoryChanges.removeAll(keepingCapacity: true)
+    }
+}

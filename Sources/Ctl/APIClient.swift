@@ -1,0 +1,125 @@
+import CommandLines
+import Integrations
+import JSONCoding
+
+/// A blocking client of the HTTP API that uses one connection per request.
+///
+/// A request is bounded by `timeout`, from connect to the last byte, and by `bodyBytesMax`.
+/// The client never retries, because not every request is idempotent.
+struct APIClient {
+    private static let bodyBytesMax = 64 << 20
+
+    let address: APIAddress
+    private let key: String?
+    private let timeout: Seconds
+    /// The start of every URL. Its host is the name that the node's certificate must have.
+    private let base: String
+    private let transport: HTTPTransport
+
+    /// `tls` is set if the address is an `https` URL.
+    init(address: APIAddress, key: String?, timeout: Seconds, tls: ClientTLS?) {
+        self.address = address
+        self.key = key
+        self.timeout = timeout
+        var settings = HTTPTransport.Settings()
+        settings.route = address.route
+        settings.trust = tls?.trust ?? .system
+        settings.identity = tls?.identity
+        if tls?.serverName != nil, case .host(let origin) = address {
+            settings.route = .server(origin)
+        }
+        base = (tls?.serverName?.description ?? address.url) + "/api/v1/"
+        transport = HTTPTransport(settings)
+    }
+
+    /// Sends a request and returns the JSON response, or `null` if it has no body. `path` is
+    /// relative to `/api/v1/`.
+    @discardableResult
+    func send(
+        _ method: HTTPExchange.Method, _ path: String, body: JSONValue? = nil,
+        headers: HTTPExchange.Headers = []
+    ) throws(CtlError) -> JSONValue {
+        try exchange(method, path, body: body, headers: headers).json
+    }
+
+    /// Like `send`, and also returns the HTTP status.
+    func exchange(
+        _ method: HTTPExchange.Method, _ path: String, body: JSONValue?,
+        headers: HTTPExchange.Headers = []
+    ) throws(CtlError) -> (json: JSONValue, status: Int) {
+        let response = try request(method, path, body, headers)
+        let document =
+            response.body.isEmpty ? JSONValue.null : try? JSONReader.decode(response.body)
+        if let document, (200..<300).contains(response.status) {
+            return (document, response.status)
+        }
+        throw failure(response.status, document)
+    }
+
+    /// Returns the body of the response to a GET request, which need not be JSON.
+    func download(_ path: String) throws(CtlError) -> [UInt8] {
+        let response = try request(.get, path, nil, [])
+        if response.status == 200 { return response.body }
+        throw failure(response.status, try? JSONReader.decode(response.body))
+    }
+
+    private func request(
+        _ method: HTTPExchange.Method, _ path: String, _ body: JSONValue?,
+        _ further: HTTPExchange.Headers
+    ) throws(CtlError) -> HTTPExchange.Response {
+        var headers = [("Host", address.authority)] + further
+        if body != nil { headers.append(("Content-Type", "application/json")) }
+        if let key { headers.append(("Authorization", "Bearer \(key)")) }
+        let exchange = HTTPExchange(
+            method, url: base + path, headers: headers, body: body?.encoded ?? [],
+            timeout: timeout.duration, responseBytesMax: Self.bodyBytesMax)
+        return try transport.sendAndWait(exchange).mapError { failure($0, of: method) }.get()
+    }
+
+    private func failure(_ status: Int, _ problem: JSONValue?) -> CtlError {
+        if status == 401 {
+            let fault = key == nil ? "an API key is required" : "the API key was rejected"
+            let hint = key == nil ? InstalledKey.hint : ""
+            return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint)
+        }
+        guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
+            let hint = status == 400 && !address.usesTLS ? " If it uses TLS, use https://." : ""
+            return CtlError(
+                .unavailable,
+                "unexpected response from \(address) (HTTP \(status)); is this an Apus node?" + hint
+            )
+        }
+        return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))", status: status)
+    }
+
+    private func failure(_ cause: HTTPFailure, of method: HTTPExchange.Method) -> CtlError {
+        func notSent(_ reason: String) -> CtlError {
+            CtlError(.unavailable, "cannot connect to \(address): \(reason)")
+        }
+        func unanswered(_ reason: String) -> CtlError {
+            let note = method == .get ? "" : "; the request may still take effect"
+            return CtlError(.outcomeUnknown, "no response from \(address): \(reason)\(note)")
+        }
+        return switch cause {
+        case .nameNotFound, .unreachable, .handshakeFailed: notSent(cause.explained)
+        case .connectTimedOut: notSent("timed out after \(timeout.text)")
+        case .untrustedCertificate(let reason):
+            notSent("the node's certificate is expired or not trusted (\(reason)); see --ca-file")
+        case .certificateForOtherName:
+            notSent("the node's certificate is for another name; see --server-name")
+        case .notTLS: notSent("the listener does not use TLS; use http://")
+        case .invalid(let reason): CtlError(.usage, reason)
+        case .timedOut: unanswered("timed out after \(timeout.text)")
+        case .bodyTooLong: unanswered("the response body is too large")
+        case .broken(let reason): unanswered(reason)
+        }
+    }
+}
+
+extension HTTPFailure {
+    /// The failure of a request to a node, with its likely cause.
+    var explained: String {
+        guard case .unreachable = self else { return description }
+        return "\(self); check that the node is running and has listeners.http, or see --url"
+    }
+}

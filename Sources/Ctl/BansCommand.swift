@@ -1,0 +1,125 @@
+import ArgumentParser
+import Base
+import CommandLines
+import JSONCoding
+import Policy
+
+/// `apus ctl bans`: the bans of the replicated configuration.
+struct BansCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "bans", abstract: "Ban clients, users and addresses on every node.",
+        subcommands: [List.self, Add.self, Delete.self, Import.self])
+
+    /// What a ban applies to. The raw value is the name of its member in the API.
+    enum Kind: String, CaseIterable, ExpressibleByArgument {
+        case client, user, address, network
+    }
+
+    /// `apus ctl bans list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List the stored bans.")
+
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let report = try page.list(client, scope.add(to: APIPath("bans")), [:])
+            let rows = try report.json.items("items").map { ban in
+                let kind = Kind.allCases.map(\.rawValue).first { ban[$0] != nil } ?? "-"
+                return [kind] + [kind, "tenant", "expiresAt", "reason", "locked"].map(ban.cell)
+            }
+            let table = CtlReport.table(
+                [["KIND", "NAME", "TENANT", "EXPIRES", "REASON", "LOCKED"]] + rows)
+            return CtlReport(json: report.json, text: table, notes: report.notes)
+        }
+    }
+
+    /// `apus ctl bans add`.
+    struct Add: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add a ban, and disconnect the clients that it applies to.")
+
+        @Argument var kind: Kind
+        @Argument(help: "The client ID, user name, address or network.") var name: String
+        @Option(
+            name: .customLong("for"),
+            help: ArgumentHelp("Such as 30m, 12h or 7d. (default: for ever)", valueName: "duration")
+        )
+        var duration: Seconds?
+        @Option(help: "A note for other operators.") var reason: String?
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            guard duration?.count != 0 else {
+                throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
+            }
+            let warnings = try client.warnings(ifUnknown: scope.tenant)
+            let body = JSONValue.fields([
+                kind.rawValue: .text(name), "durationSeconds": duration?.json,
+                "reason": reason.json,
+            ])
+            let (ban, status) = try client.exchange(
+                .post, scope.add(to: APIPath("bans")).text, body: body)
+            let end = ban["expiresAt"] == nil ? "" : " until " + ban.cell("expiresAt")
+            let note = status == 200 ? " It was already banned; this ban replaces that one." : ""
+            return CtlReport(
+                json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note,
+                notes: warnings)
+        }
+    }
+
+    /// `apus ctl bans delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Lift a ban.")
+
+        @Argument var kind: Kind
+        @Argument(help: "The client ID, user name, address or network.") var name: String
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            do throws(CtlError) {
+                try client.send(.delete, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
+            } catch {
+                guard error.status == 404, scope.tenant == nil else { throw error }
+                throw CtlError(.refused, error.text + "; if it is a tenant's ban, add --tenant")
+            }
+            return .done("deleted", "The ban of the \(kind) \(name)")
+        }
+    }
+
+    /// `apus ctl bans import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Store the bans of a ban file.")
+
+        @Argument(help: "The ban file, or - for standard input.", completion: .file()) var file:
+            String
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let text = try readText(file)
+            let (bans, warnings) = try CtlError.reading {
+                try BanFileDecoder.records(text, path: file)
+            }
+            return try BatchImport(kind: "bans", entries: bans.map(Self.json), warnings: warnings)
+                .run(client, tenant: scope.tenant)
+        }
+
+        private static func json(_ ban: StoredBan) -> JSONValue {
+            let (kind, name): (Kind, String) =
+                switch ban.target {
+                case .client(let name): (.client, name)
+                case .user(let name): (.user, name)
+                case .network(let network): (.network, "\(network)")
+                }
+            let end = ban.until == .distantFuture ? nil : Int(clamping: ban.until.milliseconds)
+            return .fields([
+                kind.rawValue: .text(name), "tenant": ban.tenant.map { .text($0.text) },
+                "expiresAt": end.map(JSONValue.integer),
+            ])
+        }
+    }
+}

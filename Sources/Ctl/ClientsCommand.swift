@@ -1,0 +1,241 @@
+import ArgumentParser
+import CommandLines
+import JSONCoding
+
+/// `apus ctl clients`: the sessions of a tenant, on all nodes.
+struct ClientsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "clients", abstract: "Find, inspect and disconnect clients and sessions.",
+        subcommands: [List.self, Show.self, Queue.self, Disconnect.self, Delete.self, Expire.self],
+        aliases: ["sessions"])
+
+    /// The conditions that select clients. All of them must hold.
+    struct Selection: ParsableArguments {
+        @Option(help: "Only client IDs that begin with this text.") var prefix: String?
+        @Option(help: "Only clients of this user.") var user: String?
+        @Option(help: "Only clients connected from this address or network.") var address: String?
+        @Option(help: "Only clients connected to the node with this name or ID.")
+        var node: String?
+
+        var isEmpty: Bool { prefix == nil && user == nil && address == nil && node == nil }
+    }
+
+    /// `apus ctl clients list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List connected clients and persistent sessions.")
+
+        enum Presence: EnumerableFlag { case online, offline }
+
+        @OptionGroup var selection: Selection
+        @Flag(help: "Only connected clients, or only sessions without one.") var presence: Presence?
+        @Option(help: "Only sessions that have exactly this topic filter.") var filter: String?
+        @Option(help: "Only sessions with a subscription that matches this topic.")
+        var topic: String?
+        @OptionGroup var tenant: TenantsOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let path = APIPath("sessions").with([
+                "prefix": selection.prefix, "user": selection.user, "address": selection.address,
+                "node": selection.node, "filter": filter, "topic": topic,
+                "online": presence.map { "\($0 == .online)" },
+            ])
+            var report = try fetch(tenant.add(to: path), client)
+            guard !options.json else { return report }
+            let names = NodeNames.ifAllowed(client)
+            let rows = try names.apply(to: report.json).items("items").map { session in
+                let connection = session["connection"] ?? .null
+                return Self.columns.map { session.cell($0.value) }
+                    + ["peer", "connectedAt"].map(connection.cell)
+            }
+            let table =
+                [Self.columns.map(\.key) + ["ADDRESS", "CONNECTED"]]
+                + rows.sorted { $0.lexicographicallyPrecedes($1) }
+            report.text = CtlReport.table(table.map { tenant.allTenants ? $0 : Array($0[1...]) })
+            return report
+        }
+
+        private static var columns: CtlReport.Columns {
+            [
+                "TENANT": "tenant", "CLIENT": "clientID", "USER": "user", "ONLINE": "online",
+                "PERSISTENT": "stored", "SUBSCRIPTIONS": "subscriptionCount",
+                "QUEUED": "queuedMessages", "NODE": "node", "EXPIRES": "expiresAt",
+            ]
+        }
+
+        private func fetch(_ path: APIPath, _ client: APIClient) throws(CtlError) -> CtlReport {
+            do {
+                return try page.list(client, path.with(["details": "true"]), [:])
+            } catch {
+                // A node of an earlier release refuses the parameter.
+                guard error.status == 400 else { throw error }
+                return try page.list(client, path, [:])
+            }
+        }
+    }
+
+    /// `apus ctl clients show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a session with its connection and subscriptions.")
+
+        @OptionGroup var session: SessionArgument
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let response = try find(client)
+            let names = NodeNames.ifAllowed(client)
+            let found = names.apply(to: response)
+            let subscriptions = try found.items("subscriptions")
+            let parts: [String?] = [
+                found.details(without: ["connection", "subscriptions", "will"]),
+                found["connection"]?.details() ?? "Not connected.",
+                found["will"].map { "Will:\n" + $0.details() },
+                subscriptions.isEmpty
+                    ? "No subscriptions."
+                    : CtlReport.table(subscriptions, ["FILTER": "filter", "QOS": "qos"]),
+            ]
+            return CtlReport(
+                json: response, text: parts.compactMap { $0 }.joined(separator: "\n\n"))
+        }
+
+        /// Scripts use --json, and must not get the session of a tenant that they did not name.
+        private func find(_ client: APIClient) throws(CtlError) -> JSONValue {
+            do {
+                return try client.send(.get, session.path())
+            } catch {
+                let tenants = session.otherTenants(after: error, client)
+                guard tenants.count == 1, !options.json else { throw error.suggesting(tenants) }
+                Terminal.printError("The client is in tenant \(tenants[0]).")
+                return try client.send(
+                    .get, APIPath("sessions", session.clientID).with(["tenant": tenants[0]]))
+            }
+        }
+    }
+
+    /// `apus ctl clients queue`.
+    struct Queue: SessionSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the messages that wait for a client, without removing them.")
+
+        static var columns: CtlReport.Columns {
+            [
+                "PUBLISHED": "publishedAt", "PUBLISHER": "publisher", "QOS": "qos",
+                "BYTES": "payloadBytes", "TOPIC": "topic",
+            ]
+        }
+
+        @OptionGroup var session: SessionArgument
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(client, session.path("queue"), Self.columns)
+        }
+    }
+
+    /// `apus ctl clients disconnect`.
+    struct Disconnect: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Close connections. Persistent sessions remain, and clients may reconnect.",
+            discussion: "Select the clients by their IDs, by conditions, or with --all.")
+
+        @Argument(help: ArgumentHelp(valueName: "client-id")) var clientIDs: [String] = []
+        @OptionGroup var selection: Selection
+        @Flag(help: "Disconnect all clients of the tenant.") var all = false
+        @Option(help: "Tell MQTT 5 clients to use this server instead.") var redirect: String?
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            guard [!clientIDs.isEmpty, !selection.isEmpty, all].count(where: { $0 }) == 1 else {
+                throw CtlError(.usage, "give either client IDs, or conditions, or --all")
+            }
+            // An unset shell variable must not select many clients.
+            guard selection.prefix != "", selection.user != "" else {
+                throw CtlError(.usage, "--prefix and --user cannot be empty")
+            }
+            let body = JSONValue.fields([
+                "clientIDs": clientIDs.isEmpty ? nil : .list(clientIDs.map(JSONValue.text)),
+                "prefix": selection.prefix.json, "user": selection.user.json,
+                "address": selection.address.json, "node": selection.node.json,
+                "all": all ? .flag(true) : nil, "serverReference": redirect.json,
+                "tenant": tenant.tenant.json,
+            ])
+            let report = try client.repeatUntilComplete(
+                "disconnect", body, label: "Disconnected clients")
+            try checkAllNamed(disconnected: report.json["count"]?.integer ?? 0)
+            return report
+        }
+
+        private func checkAllNamed(disconnected: Int) throws(CtlError) {
+            let named = Set(clientIDs.map { Array($0.utf8) }).count
+            guard disconnected < named else { return }
+            let subject =
+                named == 1
+                ? "client '\(clientIDs[0])' is" : "\(named - disconnected) of \(named) clients are"
+            let outcome = disconnected == 0 ? "nothing was changed" : "the rest were disconnected"
+            throw CtlError(
+                .refused,
+                "\(subject) not connected in this tenant, and \(outcome); see "
+                    + "'apus ctl clients list --all-tenants'")
+        }
+    }
+
+    /// `apus ctl clients delete`.
+    struct Delete: SessionSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Disconnect a client, and delete its session with all queued messages.")
+
+        @OptionGroup var session: SessionArgument
+        @Flag(help: "Do not publish the client's will.") var noWill = false
+        @OptionGroup var options: CtlOptions
+
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(
+                .delete, session.path().with(["discard": "true", "will": "\(!noWill)"]))
+            return .done("deleted", "Session \(session.clientID)")
+        }
+    }
+
+    /// `apus ctl clients expire`.
+    struct Expire: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a tenant's offline sessions with their queued messages.")
+
+        @Option(help: "The least time that they have been offline, such as 7d or 0s.")
+        var idle: Seconds
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.repeatUntilComplete(
+                "expire/sessions",
+                .fields(["idleSeconds": idle.deletionAge("--idle"), "tenant": tenant.tenant.json]),
+                label: "Deleted sessions")
+        }
+    }
+}
+
+extension APIClient {
+    /// Posts a bulk request, which does a part of its work each time, and reports the total count.
+    func repeatUntilComplete(
+        _ path: String, _ body: JSONValue, label: String
+    ) throws(CtlError) -> CtlReport {
+        var (count, continuation) = (0, [JSONMember]())
+        repeat {
+            let progress: JSONValue
+            do throws(CtlError) {
+                progress = try send(.post, path, body: .object((body.members ?? []) + continuation))
+            } catch {
+                throw count == 0 ? error : CtlError(error.kind, "\(error.text); \(count) are done")
+            }
+            count += progress["count"]?.integer ?? 0
+            continuation = progress["cursor"].map { [JSONMember("cursor", $0)] } ?? []
+        } while !continuation.isEmpty
+        return CtlReport(
+            json: ["count": .integer(count)], text: "\(label): \(count).", isUnchanged: count == 0)
+    }
+}

@@ -1,0 +1,185 @@
+import ArgumentParser
+import JSONCoding
+import Policy
+
+/// `apus ctl sinks` or `apus ctl sources`.
+protocol ConnectorGroup: ParsableCommand {
+    static var role: StoredConnector.Role { get }
+}
+
+/// The subcommands that sinks and sources have in common.
+enum ConnectorCommands<Group: ConnectorGroup> {
+    static var all: [any ParsableCommand.Type] {
+        [Import.self, List.self, Show.self, Pause.self, Resume.self, Delete.self, DeadLetters.self]
+    }
+
+    private static var collection: String { "\(Group.role)s" }
+
+    private static func setPaused(_ isPaused: Bool, _ name: String, _ api: APIClient)
+        throws(CtlError) -> CtlReport
+    {
+        let before = try api.current(APIPath(collection, name))
+        let status = try api.send(.post, APIPath(collection, name, isPaused ? "pause" : "resume"))
+        return .state(
+            "The \(Group.role) \(status.cell("name"))", is: isPaused ? "paused" : "resumed",
+            already: status.agrees(with: before, in: "revision"), json: status)
+    }
+
+    struct Import: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(
+                abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.")
+        }
+
+        @Argument(
+            help: "A YAML, JSON or mosquitto.conf file, or - for standard input.",
+            completion: .file())
+        var file: String
+        @Option(help: "The name, if the file has none. (default: that of the file)") var name:
+            String?
+        @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let parsed = try DefinitionFile(read(file), path: file, Group.role, name: name)
+            return dryRun ? parsed.preview : try parsed.store(api)
+        }
+    }
+
+    struct List: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "List the \(collection) with their states.")
+        }
+
+        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let response = try api.send(.get, APIPath(collection).with(["tenant": tenant]))
+            let items = try response.items("items")
+            let columns: CtlReport.Columns = [
+                "NAME": "name", "TENANT": "tenant", "KIND": "kind", "ADDRESS": "summary",
+                "STATE": "state", "BACKLOG": "backlog", "AGE (S)": "oldestAgeSeconds",
+                "DELIVERED": "delivered", "DEAD LETTERS": "deadLetters",
+            ]
+            return CtlReport(
+                json: response, text: CtlReport.table(items, columns),
+                notes: items.compactMap(\.connectorWarning))
+        }
+    }
+
+    struct Show: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "Show the definition and the state of each partition.")
+        }
+
+        @Argument var name: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let status = try api.send(.get, APIPath(collection, name))
+            let columns: CtlReport.Columns = [
+                "PARTITION": "partition", "OWNER": "owner", "STATE": "state", "BACKLOG": "backlog",
+                "AGE (S)": "oldestAgeSeconds", "CONFIRMED": "lastConfirmedAt",
+                "LAST ERROR": "lastError",
+            ]
+            let table = CtlReport.table(try status.items("partitions"), columns)
+            return CtlReport(
+                json: status, text: status.details(without: ["partitions"]) + "\n\n" + table)
+        }
+    }
+
+    struct Pause: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "Stop forwarding messages. They wait until you resume.")
+        }
+
+        @Argument var name: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try setPaused(true, name, api)
+        }
+    }
+
+    struct Resume: CtlSubcommand {
+        static var configuration: CommandConfiguration { .init(abstract: "End a pause.") }
+
+        @Argument var name: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try setPaused(false, name, api)
+        }
+    }
+
+    struct Delete: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "Delete a \(Group.role).")
+        }
+
+        @Argument var name: String
+        @Flag(help: "Also if that discards queued messages or dead letters.") var purge = false
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try api.send(.delete, APIPath(collection, name).with(["purge": "\(purge)"]))
+            return .done("deleted", "The \(Group.role) \(name)")
+        }
+    }
+
+    struct DeadLetters: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "List, replay or purge the messages that could not be delivered.")
+        }
+
+        @Argument var name: String
+        @Flag(help: "Queue them for the sink again.") var replay = false
+        @Flag(help: "Delete them.") var purge = false
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            guard !replay || !purge && Group.role == .sink else {
+                throw CtlError(.usage, "--replay is only for sinks, and excludes --purge")
+            }
+            if replay { return try replayAll(api) }
+            let path = APIPath(collection, name, "dead-letters")
+            guard purge else {
+                let columns: CtlReport.Columns = [
+                    "PUBLISHED": "publishedAt", "TOPIC": "topic", "BYTES": "payloadBytes",
+                    "REASON": "reason",
+                ]
+                return try page.list(api, path, columns)
+            }
+            let response = try api.send(.delete, path)
+            return CtlReport(
+                json: response, text: "Dead letters purged: \(response.cell("purged")).",
+                isUnchanged: response["purged"]?.integer == 0)
+        }
+
+        private func replayAll(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let path = APIPath(collection, name, "dead-letters", "replay")
+            var (total, left) = (0, Int.max)
+            while left > 0 {
+                let response = try api.send(.post, path.with(["count": "\(left)"]))
+                let count = response["replayed"]?.integer ?? 0
+                (total, left) = (total + count, response["remaining"]?.integer ?? 0)
+                guard count > 0 || left == 0 else {
+                    throw CtlError(.unavailable, "the replay has stalled after \(total); retry")
+                }
+            }
+            return CtlReport(
+                json: ["replayed": .integer(total)], text: "Dead letters queued again: \(total).",
+                isUnchanged: total == 0)
+        }
+    }
+}
+
+extension JSONValue {
+    /// For the status of a sink or source that is failing, a line that says why.
+    var connectorWarning: String? {
+        guard ["retrying", "blocked", "unknown"].contains(cell("state")) else { return nil }
+        return "warning: \(cell("name")) is \(cell("state")): \(cell("lastError"))"
+    }
+}

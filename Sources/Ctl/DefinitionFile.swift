@@ -1,0 +1,93 @@
+import ConfigurationFiles
+import JSONCoding
+import NodeSetup
+import Policy
+import SinkRuntime
+import Sinks
+
+/// The valid sinks and sources of a file: one in YAML or JSON, or the bridges of a mosquitto.conf.
+struct DefinitionFile {
+    struct Entry {
+        let role: StoredConnector.Role
+        let name: String
+        let json: JSONValue
+
+        var text: String { String(decoding: json.encoded, as: UTF8.self) }
+    }
+
+    private(set) var entries: [Entry] = []
+    private var notes: [String] = []
+
+    init(_ bytes: [UInt8], path: String, _ role: StoredConnector.Role, name: String?)
+        throws(CtlError)
+    {
+        if MosquittoBridges.recognizes(bytes) {
+            let bridges = try CtlError.reading { try MosquittoBridges(bytes, path: path) }
+            notes = bridges.notes.map { "warning: " + $0 }
+            for bridge in bridges.definitions {
+                let json = try CtlError.reading { try JSONReader.decode(bridge.json) }
+                entries.append(
+                    Entry(role: bridge.isSource ? .source : .sink, name: bridge.name, json: json))
+            }
+            return
+        }
+        let json = try CtlError.reading {
+            try (try? JSONReader.decode(bytes))
+                ?? Self.json(ConfigurationFile.parse(bytes, path: path))
+        }
+        let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
+        guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
+            throw CtlError(.usage, "the definition has no name; add one, or give --name")
+        }
+        do {
+            _ = try ConnectorDefinition(role, name: name, json: json.encoded)
+        } catch {
+            throw CtlError(.usage, "\(path): \(error)")
+        }
+        entries = [Entry(role: role, name: name, json: json)]
+    }
+
+    /// A definition accepts numbers and flags as strings.
+    private static func json(_ value: OptionValue) -> JSONValue {
+        switch value {
+        case .scalar(let text, _): .text(text)
+        case .cleared: .text("")
+        case .list(let items, _): .list(items.map(JSONValue.text))
+        case .map(let entries, _): .object(entries.map { JSONMember($0.name, json($0.value)) })
+        }
+    }
+
+    var preview: CtlReport {
+        let items = entries.map { entry -> JSONValue in
+            [
+                "role": .text(entry.role.rawValue), "name": .text(entry.name),
+                "definition": entry.json,
+            ]
+        }
+        let lines = entries.map { "\($0.role) \($0.name): \($0.text)" }
+        return CtlReport(
+            json: ["items": .list(items)], text: lines.joined(separator: "\n"), notes: notes)
+    }
+
+    func store(_ api: APIClient) throws(CtlError) -> CtlReport {
+        var (items, lines) = ([JSONValue](), [String]())
+        var isUnchanged = true
+        for entry in entries {
+            do {
+                let path = APIPath("\(entry.role)s", entry.name)
+                let before = try api.current(path)
+                let stored = try api.send(.put, path, body: entry.json)
+                items.append(stored)
+                if !stored.agrees(with: before, in: "revision") { isUnchanged = false }
+            } catch {
+                guard entries.count > 1 else { throw error }
+                let text = "\(entry.role) \(entry.name): \(error.text)."
+                throw CtlError(error.kind, ([text] + lines).joined(separator: " "))
+            }
+            lines.append("The \(entry.role) \(entry.name) is stored.")
+        }
+        return CtlReport(
+            json: ["items": .list(items)], text: lines.joined(separator: "\n"),
+            notes: notes + items.compactMap(\.connectorWarning), isUnchanged: isUnchanged)
+    }
+}

@@ -1,0 +1,14 @@
+/// How the node at `--url` finds the tenant of a user name.
+struct LoginNames {
+    /// The node's `tenancy.fromUsername`: whether `acme/ann` is the user `ann` of `acme`.
+    let havePrefix: Bool
+    /// The tenant of a user for which a request names none.
+    let standardTenant: String
+
+    init(_ client: APIClient) throws(CtlError) {
+        let caller = try client.send(.get, "whoami")
+        // A node of an earlier release does not report the option.
+        havePrefix = caller["tenantFromUsername"]?.flag ?? true
+        standardTenant = caller["tenant"]?.text ?? "default"
+    }
+}

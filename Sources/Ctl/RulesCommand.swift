@@ -1,0 +1,104 @@
+import ArgumentParser
+import JSONCoding
+import Policy
+
+/// `apus ctl rules`: the access rules of the replicated configuration.
+struct RulesCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rules", abstract: "Manage the access rules of the cluster and its tenants.",
+        subcommands: [List.self, Show.self, Import.self, Delete.self])
+
+    /// `apus ctl rules list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "List the stored rule sets.")
+
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, APIPath("rules", "sets"),
+                [
+                    "TENANT": "tenant", "FORMAT": "format", "BYTES": "byteCount",
+                    "REVISION": "revision", "LOCKED": "locked",
+                ]
+            )
+        }
+    }
+
+    /// `apus ctl rules show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print a rule set as a file.")
+
+        @Flag(help: "Print control characters unchanged, instead of as escapes.") var raw = false
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let rules = try client.send(.get, scope.add(to: APIPath("rules")))
+            let stored = Array((rules["text"]?.text ?? "").utf8)
+            // Output into a pipe may still reach a terminal, as it does through ssh.
+            var shown = raw || options.json ? stored : TextFile.escapingControls(stored)
+            let notes =
+                shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
+            if Terminal.isStandardOutput, shown.last != 0x0A { shown.append(0x0A) }
+            return CtlReport(json: rules, text: "", notes: notes, raw: shown)
+        }
+    }
+
+    /// `apus ctl rules import`.
+    struct Import: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace a rule set with the rules of a file.", aliases: ["set"])
+
+        @Argument(help: "The rule file, or - for standard input.", completion: .file()) var file:
+            String
+        @Option(help: "Use mosquitto for an acl_file.") var format = AccessFormat.apus
+        @Flag(help: "Let the tenant's own keys change these rules.") var unlocked = false
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var revision: RevisionOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let text = try RuleFile.text(readText(file), path: fileName, format: format)
+            let path = scope.add(to: APIPath("rules"))
+            let warnings = try client.warnings(ifUnknown: scope.tenant)
+            let before = try client.current(path)
+            let rules = try client.send(
+                .put, path,
+                body: .fields([
+                    "text": .text(text), "format": .text(format.rawValue),
+                    "locked": unlocked ? .flag(false) : nil,
+                ]), headers: revision.headers)
+            let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
+            let hasSameText = before?["text"]?.text?.utf8.elementsEqual(text.utf8) == true
+            return CtlReport(
+                json: namingFile(in: rules), text: "The rules of \(owner) are stored.",
+                notes: warnings,
+                isUnchanged: hasSameText && rules.agrees(with: before, in: "format", "locked"))
+        }
+
+        private var fileName: String { file == "-" ? "standard input" : file }
+
+        /// The node's warnings call every file `rules`.
+        private func namingFile(in response: JSONValue) -> JSONValue {
+            let warnings = response["warnings"]?.list?.compactMap(\.text).map {
+                JSONValue.text($0.hasPrefix("rules:") ? fileName + $0.drop { $0 != ":" } : $0)
+            }
+            return response.setting("warnings", to: warnings.map(JSONValue.list))
+        }
+    }
+
+    /// `apus ctl rules delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Delete a rule set.")
+
+        @OptionGroup var scope: ScopeOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.delete, scope.add(to: APIPath("rules")))
+            return .done("deleted", "The rule set")
+        }
+    }
+}

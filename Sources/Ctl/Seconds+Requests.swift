@@ -1,0 +1,19 @@
+import CommandLines
+import JSONCoding
+
+extension Seconds {
+    static let timeoutProblem = "--timeout must be from 1ms to 1d"
+
+    var json: JSONValue { .integer(count) }
+
+    var isValidTimeout: Bool { (0.001...86_400).contains(value) }
+
+    /// An age from which data is deleted needs a unit: whoever writes 30 may mean days.
+    func deletionAge(_ option: String) throws(CtlError) -> JSONValue {
+        guard hasUnit || value == 0 else {
+            throw CtlError(
+                .usage, "\(option) deletes data, so it needs a unit, as in \(count)d")
+        }
+        return json
+    }
+}

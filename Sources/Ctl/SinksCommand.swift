@@ -1,0 +1,72 @@
+import ArgumentParser
+import JSONCoding
+import Policy
+
+/// `apus ctl sinks`.
+struct SinksCommand: ConnectorGroup {
+    static let role = StoredConnector.Role.sink
+    static let configuration = CommandConfiguration(
+        commandName: "sinks", abstract: "Send messages to HTTP, MQTT, Kafka or PostgreSQL.",
+        subcommands: ConnectorCommands<Self>.all + [Test.self, Skip.self])
+
+    /// `apus ctl sinks test`.
+    struct Test: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show what a sink would make of a message. Nothing is sent.")
+
+        @Argument(help: "A stored sink.") var name: String?
+        @Option(help: "A file with a definition to try instead.", completion: .file()) var file:
+            String?
+        @Option(help: "The topic of the message.") var topic: String
+        @Option(help: "Its payload.") var payload = ""
+        @Option(help: "The client ID of its publisher.") var client: String?
+        @Option(help: "A user property as NAME=VALUE. May be repeated.") var property: [String] = []
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            var entry: DefinitionFile.Entry?
+            if let file {
+                entry = try DefinitionFile(read(file), path: file, .sink, name: name).entries.first
+            }
+            guard let name = entry?.name ?? name else {
+                throw CtlError(.usage, "name a stored sink, or give --file")
+            }
+            let properties = try pairs(property).map { pair -> JSONValue in
+                ["name": .text(pair.name), "value": .text(pair.value)]
+            }
+            let body = JSONValue.fields([
+                "topic": .text(topic), "payload": .text(payload), "clientID": client.json,
+                "userProperties": .list(properties), "definition": (entry?.text).json,
+            ])
+            let result = try api.send(.post, APIPath("sinks", name, "test"), body: body)
+            let problem =
+                result["error"] == nil
+                ? "The sink would not send the message: \(result.cell("reason"))."
+                : "The message would become a dead letter: \(result.cell("error"))."
+            return CtlReport(json: result, text: result["output"]?.details() ?? problem)
+        }
+    }
+
+    /// `apus ctl sinks skip`.
+    struct Skip: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Discard the oldest message of a sink that is stuck at it.")
+
+        @Argument var name: String
+        @Option(help: "Required if the sink has several partitions.") var partition: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try api.send(.post, APIPath("sinks", name, "skip").with(["partition": partition]))
+            return .done("discarded", "The oldest message of the sink \(name)")
+        }
+    }
+}
+
+/// `apus ctl sources`.
+struct SourcesCommand: ConnectorGroup {
+    static let role = StoredConnector.Role.source
+    static let configuration = CommandConfiguration(
+        commandName: "sources", abstract: "Publish messages from Kafka or another MQTT broker.",
+        subcommands: ConnectorCommands<Self>.all)
+}

@@ -1,0 +1,106 @@
+import ArgumentParser
+
+/// `apus ctl subscriptions`: the subscriptions and shared groups of a tenant.
+struct SubscriptionsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "subscriptions",
+        abstract: "Find and change subscriptions; show shared groups.",
+        subcommands: [List.self, Add.self, Delete.self, Groups.self, Queue.self])
+
+    /// `apus ctl subscriptions list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List a tenant's subscriptions.", discussion: "--limit counts sessions.")
+
+        @Option(help: "Only those that match this topic.") var topic: String?
+        @Option(help: "Only those with exactly this topic filter.") var filter: String?
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let path = APIPath("subscribers").with(["topic": topic, "filter": filter])
+            let report = try page.list(client, tenant.add(to: path), [:])
+            let rows = try report.json.items("items").flatMap { session in
+                (session["subscriptions"]?.list ?? []).map {
+                    ["clientID", "online"].map(session.cell) + ["qos", "filter"].map($0.cell)
+                }
+            }
+            let table = CtlReport.table([["CLIENT", "ONLINE", "QOS", "FILTER"]] + rows)
+            return CtlReport(json: report.json, text: table, notes: report.notes)
+        }
+    }
+
+    /// `apus ctl subscriptions add`.
+    struct Add: SessionSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Subscribe on behalf of a session.")
+
+        @OptionGroup var session: SessionArgument
+        @Argument(help: "The topic filter.") var filter: String
+        @Option(help: "The maximum QoS.", completion: .qos) var qos = 1
+        @OptionGroup var options: CtlOptions
+
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let before = try client.current(session.path())?["subscriptions"]?.list ?? []
+            let granted = try client.send(
+                .post, session.path("subscriptions"),
+                body: ["filter": .text(filter), "qos": .integer(qos)])
+            return CtlReport(
+                json: granted,
+                text: "Subscribed to \(granted.cell("filter")) with QoS \(granted.cell("qos")).",
+                isUnchanged: before.contains(granted))
+        }
+    }
+
+    /// `apus ctl subscriptions delete`.
+    struct Delete: SessionSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Unsubscribe on behalf of a session.")
+
+        @OptionGroup var session: SessionArgument
+        @Argument(help: "The topic filter.") var filter: String
+        @OptionGroup var options: CtlOptions
+
+        func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.delete, session.path("subscriptions").with(["filter": filter]))
+            return .done("deleted", "The subscription to \(filter)")
+        }
+    }
+
+    /// `apus ctl subscriptions groups`.
+    struct Groups: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the shared groups with their backlog.")
+
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, tenant.add(to: APIPath("groups")),
+                [
+                    "GROUP": "name", "MEMBERS": "members", "ONLINE": "onlineMembers",
+                    "QUEUED": "queuedMessages", "BYTES": "queuedBytes", "IN-FLIGHT": "inFlight",
+                ])
+        }
+    }
+
+    /// `apus ctl subscriptions queue`.
+    struct Queue: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the messages that wait for a shared group, without removing them.")
+
+        @Argument(help: "The whole filter, such as $share/workers/jobs/#.") var group: String
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                client, tenant.add(to: APIPath("groups", group, "queue")),
+                ClientsCommand.Queue.columns)
+        }
+    }
+}

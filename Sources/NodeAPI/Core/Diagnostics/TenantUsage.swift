@@ -1,0 +1,47 @@
+import Base
+import Policy
+
+/// What a tenant has on one node: in its connections, and in the replicas that the node holds.
+package struct TenantUsage: Equatable, Sendable {
+    package let tenant: TenantName
+    package let connections: Int
+    package let hasPersistentSessions: Bool
+
+    /// The first `limit` tenants, from the name `start` on, that have a connection, a persistent
+    /// session or a retained message. The time is linear in the number of accounts.
+    package static func list(_ accounts: TenantAccountTable, from start: String, limit: Int) -> [Self] {
+        var found: [Self] = []
+        var end: TenantName?
+        func trim() { found = Array(found.sorted { $0.tenant < $1.tenant }.prefix(limit)) }
+        for (tenant, account) in accounts.all where tenant.text >= start && tenant <= end ?? tenant
+        {
+            let usage = Self(
+                tenant: tenant, connections: account.used(.totalConnections),
+                hasPersistentSessions: account.used(.totalPersistentSessions) > 0)
+            guard
+                usage.connections > 0 || usage.hasPersistentSessions
+                    || account.used(.totalRetainTopics) > 0
+            else { continue }
+            found.append(usage)
+            guard found.count / 2 > limit else { continue }
+            trim()
+            end = found.last?.tenant
+        }
+        trim()
+        return found
+    }
+}
+
+extension TenantUsage {
+    func encode(into writer: inout ByteWriter) {
+        writer.append(text: tenant.text)
+        writer.append(amount: connections)
+        writer.append(flag: hasPersistentSessions)
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        self.init(
+            tenant: try reader.tenant(bytes), connections: try reader.amount(bytes),
+            hasPersistentSessions: try reader.flag(bytes))
+    }
+}

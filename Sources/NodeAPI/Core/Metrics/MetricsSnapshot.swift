@@ -1,0 +1,206 @@
+import Base
+import KV
+import Policy
+
+/// A snapshot of one worker's counters and gauges, returned in an admin response.
+///
+/// ```
+///   worker u16 | values: list of u64 | tenants: list of
+///      (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise
+///       | bytes in u64 | bytes out u64 | list of quota)
+///   | aggregated tenants u32 | list of listener | list of replica | list of histogram
+/// ```
+package struct MetricsSnapshot: Equatable, Sendable {
+    /// A worker's counters for one tenant. Event kinds and drop reasons with a count of zero are
+    /// omitted.
+    package struct Tenant: Equatable, Sendable {
+        package var name: String
+        /// The tenant's connections on the whole node, not only on this worker.
+        package var connections: UInt64 = 0
+        package var events: [UInt8: UInt64] = [:]
+        package var drops: [UInt8: UInt64] = [:]
+        package var bytesIn: UInt64 = 0
+        package var bytesOut: UInt64 = 0
+        package var quotas: [Quota] = []
+
+        package init(name: String) { self.name = name }
+
+        /// Adds everything but the quotas.
+        package mutating func add(_ other: Tenant) {
+            connections &+= other.connections
+            events.merge(other.events, uniquingKeysWith: &+)
+            drops.merge(other.drops, uniquingKeysWith: &+)
+            bytesIn &+= other.bytesIn
+            bytesOut &+= other.bytesOut
+        }
+    }
+
+    package var worker: WorkerIndex
+    /// Indexed by the raw value of `MetricID`.
+    package private(set) var values: [UInt64]
+    package var tenants: [Tenant] = []
+    /// The number of tenants beyond `NodeRequestLimits.tenantsInMetrics`. They are aggregated in
+    /// the last element of `tenants`, whose name is empty.
+    package var aggregatedTenants: UInt32 = 0
+    package var listeners: [Listener] = []
+    package var replicas: [Replica] = []
+    /// Indexed by the raw value of `LatencyID`.
+    private var latency = LatencyID.allCases.map { _ in LatencyHistogram() }
+
+    package init(worker: WorkerIndex) {
+        self.worker = worker
+        values = [UInt64](repeating: 0, count: MetricID.allCases.count)
+    }
+
+    package subscript(metric: MetricID) -> UInt64 {
+        get { values[Int(metric.rawValue)] }
+        set { values[Int(metric.rawValue)] = newValue }
+    }
+
+    package subscript(latency id: LatencyID) -> LatencyHistogram {
+        get { latency[Int(id.rawValue)] }
+        set { latency[Int(id.rawValue)] = newValue }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: worker.rawValue)
+        writer.append(list: values) { $0.append(bigEndian: $1) }
+        writer.append(list: tenants) { writer, tenant in
+            writer.append(text: tenant.name)
+            writer.append(bigEndian: tenant.connections)
+            Self.append(counts: tenant.events, to: &writer)
+            Self.append(counts: tenant.drops, to: &writer)
+            writer.append(bigEndian: tenant.bytesIn)
+            writer.append(bigEndian: tenant.bytesOut)
+            writer.append(list: tenant.quotas) { $1.encode(into: &$0) }
+        }
+        writer.append(bigEndian: aggregatedTenants)
+        writer.append(list: listeners) { $1.encode(into: &$0) }
+        writer.append(list: replicas) { $1.encode(into: &$0) }
+        writer.append(list: latency) { $1.encode(into: &$0) }
+    }
+
+    static func append(counts: [UInt8: UInt64], to writer: inout ByteWriter) {
+        writer.append(list: counts.sorted { $0.key < $1.key }) {
+            $0.append($1.key)
+            $0.append(bigEndian: $1.value)
+        }
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        self.init(worker: WorkerIndex(try reader.readUInt16(bytes)))
+        let received = try reader.list(bytes) { reader throws(ByteShortage) in
+            try reader.readUInt64(bytes)
+        }
+        // Another release may have fewer or more metrics.
+        for index in values.indices where index < received.count { values[index] = received[index] }
+        tenants = try reader.list(bytes) { reader throws(ByteShortage) in
+            var tenant = Tenant(name: try reader.text(bytes))
+            tenant.connections = try reader.readUInt64(bytes)
+            tenant.events = try Self.counts(bytes, &reader)
+            tenant.drops = try Self.counts(bytes, &reader)
+            tenant.bytesIn = try reader.readUInt64(bytes)
+            tenant.bytesOut = try reader.readUInt64(bytes)
+            let quotas: [Quota?] = try reader.list(bytes) { reader throws(ByteShortage) in
+                try Quota(bytes, &reader)
+            }
+            tenant.quotas = quotas.compactMap { $0 }
+            return tenant
+        }
+        aggregatedTenants = try reader.readUInt32(bytes)
+        listeners = try reader.list(bytes) { reader throws(ByteShortage) in
+            try Listener(bytes, &reader)
+        }
+        replicas = try reader.list(bytes) { reader throws(ByteShortage) in
+            try Replica(bytes, &reader)
+        }
+        let histograms = try reader.list(bytes) { reader throws(ByteShortage) in
+            try LatencyHistogram.decode(bytes, &reader)
+        }
+        for (index, histogram) in zip(latency.indices, histograms) { latency[index] = histogram }
+    }
+
+    static func counts(
+        _ bytes: RawSpan, _ reader: inout ByteReader
+    ) throws(ByteShortage) -> [UInt8: UInt64] {
+        let pairs = try reader.list(bytes) { reader throws(ByteShortage) in
+            (key: try reader.readUInt8(bytes), value: try reader.readUInt64(bytes))
+        }
+        return Dictionary(pairs.map { ($0.key, $0.value) }) { $1 }
+    }
+}
+
+/// A worker's report of its own health. That the worker responds at all is the most important
+/// signal. It never leaves the node.
+package struct WorkerHealth: Equatable, Sendable {
+    package var worker: WorkerIndex
+    package var isDraining = false
+    /// An operator has drained the node.
+    package var isOutOfService = false
+    /// How many more nodes can fail without any range losing its quorum.
+    package var toleratedFailures = 0
+    /// Whether the worker's recent turns took too long.
+    package var isLate = false
+    /// Whether the node is low on memory, in which case new clients are rejected.
+    package var isShortOfMemory = false
+    /// The names of ranges without a leader; at most 100.
+    package var leaderless: [String] = []
+    /// Anything else that the worker needs before it can provide all guarantees, as human-readable
+    /// text.
+    package var obstacles: [String] = []
+    /// Whether the node refuses the messages that it would have to store.
+    package var isDiskFull = false
+    /// Whether a rebalance keeps new clients away. Set only by the first worker.
+    package var isShedding = false
+    package var view = ClusterView()
+
+    package init(worker: WorkerIndex) { self.worker = worker }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: worker.rawValue)
+        writer.append(flag: isDraining)
+        writer.append(flag: isOutOfService)
+        writer.append(UInt8(clamping: toleratedFailures))
+        writer.append(flag: isLate)
+        writer.append(flag: isShortOfMemory)
+        writer.append(list: leaderless) { $0.append(text: $1) }
+        writer.append(list: obstacles) { $0.append(text: $1) }
+        writer.append(flag: isDiskFull)
+        writer.append(flag: isShedding)
+        view.encode(into: &writer)
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        worker = WorkerIndex(try reader.readUInt16(bytes))
+        isDraining = try reader.flag(bytes)
+        isOutOfService = try reader.flag(bytes)
+        toleratedFailures = Int(try reader.readUInt8(bytes))
+        isLate = try reader.flag(bytes)
+        isShortOfMemory = try reader.flag(bytes)
+        leaderless = try reader.list(bytes) { reader throws(ByteShortage) in
+            try reader.text(bytes)
+        }
+        obstacles = try reader.list(bytes) { reader throws(ByteShortage) in
+            try reader.text(bytes)
+        }
+        isDiskFull = try reader.flag(bytes)
+        isShedding = try reader.flag(bytes)
+        view = try ClusterView(bytes, reader: &reader)
+    }
+}
+
+extension MetricsSnapshot {
+    /// Takes the clients' bytes from the listeners, because a loop also counts those of its links.
+    package mutating func sumClientBytes() {
+        self[.bytesIn] = listeners.reduce(0) { $0 &+ $1.bytesIn }
+        self[.bytesOut] = listeners.reduce(0) { $0 &+ $1.bytesOut }
+    }
+
+    /// Adds a tenant's counters to the aggregate entry for tenants that are not reported
+    /// individually.
+    package mutating func hide(_ tenant: Tenant) {
+        if aggregatedTenants == 0 { tenants.append(Tenant(name: "")) }
+        aggregatedTenants += 1
+        tenants[tenants.count - 1].add(tenant)
+    }
+}

@@ -1,0 +1,107 @@
+import Base
+import KV
+
+/// The metadata that the cluster's nodes, including this one, report about themselves. It is shown
+/// to operators and used to redirect the clients of a node that is stopping.
+///
+/// Protected by a lock, because the cluster loop writes it as gossip arrives, and workers read it
+/// for admin requests and when a drain begins. It is advisory: authoritative state is in the node
+/// registry.
+package final class PeerDirectory: Sendable {
+    /// What a node that stores data tells the front nodes, whose own disks hold no queues.
+    package struct Storage: Equatable, Sendable {
+        /// The budget for queued messages, and the free disk space above the reserve, in bytes.
+        package let budget: Int
+        package let free: Int
+
+        package init(budget: Int, free: Int) {
+            self.budget = max(budget, 1)
+            self.free = max(free, 0)
+        }
+    }
+
+    /// The metadata of one node.
+    package struct Node: Equatable, Sendable {
+        /// The release that the node runs; empty if it has not reported one.
+        package var version = ""
+        /// The address at which clients reach this specific node; empty if it is not to be given to
+        /// clients.
+        package var clientAddress = ""
+        package var clients: UInt32 = 0
+        /// Whether the node responds, as far as the other nodes know.
+        package var isAlive = true
+        /// Whether the node's disk is full, so that it cannot store more as a replica for other
+        /// nodes either.
+        package var isDiskFull = false
+        /// Reported by the nodes that store data, once the cluster has had a front node.
+        package var storage: Storage?
+        /// The last epoch in which the node announced an orderly shutdown.
+        package var announcedStop: LivenessEpoch?
+
+        package init(version: String = "", clientAddress: String = "") {
+            self.version = version
+            self.clientAddress = clientAddress
+        }
+    }
+
+    /// The maximum number of addresses given to one client: the first choice and its fallbacks.
+    private static let referencesMax = 3
+
+    private let nodes = Guarded<[NodeID: Node]>([:])
+    private let nodeRegistry = Guarded(NodeRegistry())
+
+    package init() {}
+
+    /// Gossip remembers a removed node as dead for a day, but it must not count as a member.
+    package func follow(_ update: NodeRegistry) { nodeRegistry.withLock { $0 = update } }
+
+    package var hasFrontNodes: Bool { nodeRegistry.withLock { !$0.fronts.isEmpty } }
+
+    private func members(where isWanted: (NodeRole) -> Bool) -> [NodeID: Node] {
+        let registry = nodeRegistry.withLock { $0 }
+        return nodes.withLock { $0 }.filter { node, _ in
+            registry[node].map { $0.standing != .gone && !$0.isJoining && isWanted($0.role) }
+                ?? true
+        }
+    }
+
+    /// The space that the stores have for queues; nil until one has reported it. As in
+    /// `haveFullDisks`, the fullest disk of three or more is ignored.
+    package var storage: Storage? {
+        let all = members(where: \.storesData).values.filter(\.isAlive).compactMap(\.storage)
+        guard let budget = all.map(\.budget).min() else { return nil }
+        return Storage(budget: budget, free: all.map(\.free).sorted()[all.count < 3 ? 0 : 1])
+    }
+
+    package subscript(_ node: NodeID) -> Node? {
+        get { nodes.withLock { $0[node] } }
+        set { nodes.withLock { $0[node] = newValue } }
+    }
+
+    /// Whether a live node has reported a full disk, and a second node is also full or is down. A
+    /// single full disk is ignored, because other replicas remain if that node stops. In a cluster
+    /// of two, one full disk is enough. Front nodes do not count.
+    package var haveFullDisks: Bool {
+        let nodes = members(where: \.storesData)
+        let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
+        let dead = nodes.values.count { !$0.isAlive }
+        return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
+    }
+
+    /// The client addresses to which a stopping node redirects its clients, least loaded first.
+    package func servers(besides node: NodeID, drained: Set<NodeID> = []) -> [String] {
+        let others = members(where: \.servesClients).filter {
+            $0.key != node && $0.value.isAlive && !$0.value.clientAddress.isEmpty
+                && !drained.contains($0.key)
+        }
+        return others.sorted { ($0.value.clients, $0.key) < ($1.value.clients, $1.key) }
+            .map(\.value.clientAddress)
+    }
+
+    /// The Server Reference for client number `client`. Each client's list starts with the next
+    /// server in turn [MQTT5 4.11].
+    package static func reference(_ servers: [String], client: Int) -> String {
+        (0..<min(servers.count, referencesMax)).map { servers[(client + $0) % servers.count] }
+            .joined(separator: " ")
+    }
+}

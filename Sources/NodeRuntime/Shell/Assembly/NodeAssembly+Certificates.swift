@@ -1,0 +1,25 @@
+import Base
+import EventLoops
+import NodeServices
+import Policy
+
+/// Applies renewed TLS files to the running node. Called by the thread that calls `reload`.
+extension NodeAssembly {
+    /// Reloads the TLS files that have changed. Call it every `CertificateStore.watchInterval`.
+    package func renewCertificates(_ node: NodeHandle) {
+        let (isAnyRenewed, errors) = certificates.renewChanged()
+        for error in errors {
+            report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
+        }
+        if isAnyRenewed { _ = applyCertificates(node) }
+    }
+
+    /// Disconnects the clients that the new contexts refuse, and reports the reload.
+    func applyCertificates(_ node: NodeHandle) -> NodeEvent {
+        node.recheckCertificates()
+        for warning in certificates.warnings { environment.log(.warning, warning) }
+        let result = report(.reloaded(subject: ReloadSubject.certificates))
+        reportExpiringCertificates()
+        return result
+    }
+}

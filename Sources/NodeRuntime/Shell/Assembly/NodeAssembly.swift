@@ -1,0 +1,170 @@
+import Base
+import Broker
+import EventLoops
+import KV
+import NodeServices
+import NodeSetup
+import Policy
+
+/// Builds a node from its configuration, and owns the parts that live as long as it does: access
+/// control, certificates and services. `apus serve` and `ApusKit` both use it.
+///
+/// ```
+///   init -> startServices -> startNode -> reload ... -> (Node.join) -> stop
+/// ```
+/// One thread calls `init`, the start methods and `stop`; it must call `stop` even if a start
+/// fails. Once `startNode` has returned, one other thread may call `reload` and
+/// `reportExpiringCertificates`.
+package final class NodeAssembly {
+    package let environment: NodeEnvironment
+    package let access: AccessControl
+    package let certificates: CertificateStore
+    package let adminGateway: AdminGateway
+    /// The program may change these until `startNode`.
+    package var options: NodeOptions
+    /// When `reportExpiringCertificates` last ran.
+    package private(set) var certificatesCheckedAt = Instant(nanoseconds: 0)
+    /// The services that have started.
+    private var services: [any NodeService] = []
+
+    /// Reads the files of access control and TLS. A failure leaves no thread running.
+    package init(
+        _ configuration: Configuration, _ environment: NodeEnvironment
+    ) throws(NodeStartError) {
+        self.environment = environment
+        let access = try NodeStartError.inConfiguration {
+            try AccessControl(
+                configuration, external: environment.externalAccess,
+                processors: LoopGroup.defaultWorkerCount,
+                wallTime: environment.wallTime, random: { SecureRandom.bytes($0) })
+        }
+        self.access = access
+        do throws(NodeStartError) {
+            certificates = try NodeStartError.inConfiguration {
+                try CertificateStore(configuration.listeners)
+            }
+        } catch {
+            access.stop()
+            throw error
+        }
+        adminGateway = AdminGateway(configuration: access.store, access: access)
+        options = NodeOptions(
+            configuration, access: access, certificates: certificates,
+            random: SecureRandom.uint64())
+        options.adminGateway = adminGateway
+        connectLog(configuration.log)
+        connectMembership()
+    }
+
+    private func connectLog(_ levels: Configuration.Log) {
+        options.sinks = [
+            LogEventSink(
+                atLeast: EventLevel(levels.events), clock: { EventLoop.clock },
+                write: environment.logEvent)
+        ]
+        options.notice = { [log = environment.log, adminGateway] text in
+            log(.notice, text)
+            adminGateway.note(obstacle: text)
+        }
+    }
+
+    private func connectMembership() {
+        let changed = environment.membershipChanged
+        options.nodeWasFenced = { changed(.fenced) }
+        options.hasRecovered = { changed(.recovered) }
+        options.mustRejoin = { changed(.rejoining(reason: $0)) }
+        options.hasLeft = { changed(.left) }
+        options.isRemoved = { changed(.removed) }
+        options.restartAfterDamage = environment.restartAfterDamage
+    }
+
+    // MARK: Start and stop
+
+    /// Starts the services in order, up to the first that fails.
+    package func startServices(_ list: [any NodeService]) throws(NodeStartError) {
+        for service in list {
+            try service.start()
+            services.append(service)
+        }
+    }
+
+    /// Blocks until the node serves clients, or until `AdminGateway.cancelStart`.
+    package func startNode(
+        at location: NodeLocator.Location, process: Int32, splitPolicy: (any SplitPolicy)? = nil
+    ) throws(NodeStartError) -> Node {
+        let node = try options.start(at: location, process: process, splitPolicy: splitPolicy)
+        for service in services { service.nodeStarted() }
+        return node
+    }
+
+    /// Stops the services and the threads of access control. Call it once, when no loop is running.
+    package func stop() {
+        for service in services { service.stop() }
+        access.stop()
+    }
+
+    // MARK: Reload
+
+    /// Applies a changed configuration to the running node. A part that fails does not keep the
+    /// others from reloading. Reports an event for each part, and returns those events.
+    package func reload(_ configuration: Configuration, _ node: NodeHandle) -> [NodeEvent] {
+        var results = [reloadCertificates(configuration, node), reloadAccess(configuration, node)]
+        for service in services {
+            let subject = service.reloadSubject
+            do {
+                guard try service.reload(configuration) == .applied else { continue }
+                results.append(report(.reloaded(subject: subject)))
+            } catch {
+                results.append(report(.reloadFailed(subject: subject, reason: "\(error)")))
+            }
+        }
+        node.setSysTopics(interval: configuration.sysTopicsInterval)
+        node.limits.replace(
+            with: NodeLimits(
+                configuration, memory: ProcessMemory.available,
+                descriptorLimit: DescriptorLimit.current))
+        return results
+    }
+
+    private func reloadCertificates(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent
+    {
+        do {
+            try certificates.reload(configuration.listeners)
+        } catch {
+            return report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
+        }
+        return applyCertificates(node)
+    }
+
+    private func reloadAccess(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent {
+        let subject = ReloadSubject.access
+        // Wake idle loops, which would otherwise keep authorizing their sessions by the old rules.
+        // Do so even after a failed reload, because removed users and new bans still take effect.
+        defer { node.wake() }
+        do {
+            try access.reload(configuration)
+        } catch {
+            return report(.reloadFailed(subject: subject, reason: "\(error)"))
+        }
+        for warning in access.warnings { environment.log(.warning, warning) }
+        return report(.reloaded(subject: subject))
+    }
+
+    /// Reports an event for each certificate or CRL that is about to expire.
+    package func reportExpiringCertificates() {
+        certificatesCheckedAt = EventLoop.clock
+        for event in certificates.expiring(environment.wallTime()) { report(event) }
+    }
+
+    /// Passes an event to the sinks that want it, and returns it.
+    @discardableResult
+    package func report(_ event: NodeEvent) -> NodeEvent {
+        let record = EventRecord(
+            milliseconds: environment.wallTime().milliseconds, tenant: "", subject: nil,
+            event: .node(event))
+        for sink in options.sinks where sink.wanted.contains(record.event.kind) {
+            sink.receive([record])
+        }
+        return event
+    }
+}

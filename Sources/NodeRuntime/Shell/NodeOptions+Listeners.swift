@@ -1,0 +1,161 @@
+import Base
+import Broker
+import EventLoops
+import KV
+import NodeServices
+import NodeSetup
+import Policy
+import WebSocket
+
+/// Derives the options of loops and listeners from the configuration.
+extension NodeOptions {
+    /// Sets up the client listeners with their TLS contexts, and everything else that the loops
+    /// need from the configuration. `random` comes from the operating system.
+    package init(
+        _ configuration: Configuration, access: AccessControl, certificates: CertificateStore,
+        random: UInt64
+    ) {
+        self.init()
+        let served = configuration.listeners.filter(\.kind.isForClients)
+        loops = LoopOptions(
+            poller: PollerKind(configuration.poller),
+            workers: configuration.loops == 0
+                ? LoopGroup.defaultWorkerCount : configuration.loops)
+        // With fewer loops than processors, unpinned loops wake up more cheaply, next to their
+        // clients.
+        loops.pinsThreads =
+            configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
+        rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
+        role = configuration.cluster.role
+        zone = configuration.cluster.zone
+        verifyInterval = configuration.cluster.verifyInterval
+        name = configuration.nodeName
+        if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
+        if configuration.gathersEvents == false { loops.gatherMax = .zero }
+        loops.alwaysGathers = configuration.gathersEvents == true
+        // Each listener has its own limit.
+        loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
+        loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
+        limits = NodeLimitStore(
+            NodeLimits(
+                configuration, memory: ProcessMemory.available,
+                descriptorLimit: DescriptorLimit.current))
+        // Without a configured limit, the control group's applies, and the kernel's socket buffers
+        // count against it.
+        if configuration.limits.memory == 0 {
+            measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
+        }
+        listeners = served.map { Listener($0, tls: certificates.context(of: $0.name)) }
+        ticketSecrets = certificates.isEmpty ? nil : certificates.ticketSecrets
+        configurationStore = access.store
+        authenticator = access
+        authoriser = access
+        seed = random
+    }
+}
+
+extension NodeOptions {
+    /// Opens the data directory, unless storage is in memory. The node then takes its identity from
+    /// the directory. `boot` reads a monotonic clock.
+    package mutating func openStore(
+        _ configuration: Configuration, process: Int32,
+        notice: @escaping @Sendable (String) -> Void = { _ in },
+        boot: @escaping @Sendable () -> Instant
+    ) throws(StoreError) {
+        guard configuration.storage == .disk else { return }
+        let directory = try DataDirectory(
+            configuration.dataDirectory,
+            newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
+        let begins = try enterCluster(directory, configuration.cluster, notice: notice)
+        let workers = loops.workers
+        let rangeCounts = rangeCounts
+        let initialMembers = begins ? self.initialMembers.keys.sorted() : []
+        let votersMax = votersMax
+        var storage = NodeStoreOptions(directory: directory, now: boot)
+        storage.syncInterval = configuration.syncInterval
+        storage.restart = restartAfterDamage
+        let opened = try NodeStore(storage, loops: workers + 1) { node in
+            // A joining node gets its ranges from the other nodes.
+            guard begins else { return [] }
+            return Self.initialRanges(
+                perStore: rangeCounts, node: node, workers: workers,
+                initialMembers: initialMembers,
+                votersMax: votersMax)
+        }
+        if let damage = opened.discardedDamage {
+            notice("the state store was damaged and is being rebuilt from other nodes: \(damage)")
+        }
+        // After `clusterInit`, save the member list, so that the next start does not reject this
+        // data as unable to join.
+        if begins, !configuration.cluster.join.isEmpty { try directory.save(self.initialMembers) }
+        node = opened.directory.identity.node
+        epoch = opened.directory.identity.epoch
+        store = opened
+        cluster?.node = node
+        cluster?.epoch = epoch
+        consensus.seed = seed
+        consensus.epoch = epoch
+        consensus.workers = workers
+        // A replica that receives a snapshot needs every log entry written in the meantime.
+        let limit = configuration.limits.memory
+        let memory = limit == 0 ? ProcessMemory.available ?? 0 : limit
+        consensus.logMemoryMax = max(consensus.logMemoryMax, memory / 8)
+        let syncs: [(StoreKind, Bool)] = [
+            (.dist, configuration.fsync.dist), (.inbox, configuration.fsync.inbox),
+            (.retain, configuration.fsync.retain), (.system, configuration.fsync.system),
+        ]
+        consensus.relaxedStores = Set(syncs.filter { !$0.1 }.map(\.0))
+        guard isFront else { return }
+        consensus.relaxedStores.insert(.system)
+        load.relyOnPeerStorage()
+    }
+}
+
+extension NodeOptions.Listener {
+    init(_ configuration: ListenerConfiguration, tls: TLSContextStore?) {
+        var socket = ListenerOptions(address: ListenerAddress(configuration.address))
+        socket.backlog = configuration.backlog
+        if configuration.proxyProtocol {
+            socket.proxy = ProxyOptions(trusted: configuration.trustedNetworks)
+            socket.proxy?.certificates = ClientCertificates(configuration.proxyCertificate)
+        }
+        socket.tls = tls
+        socket.handshakeTime = configuration.connectTimeout
+        self.init(
+            name: configuration.name, socket: socket, tenant: TenantName(configuration.tenant))
+        connectTimeout = configuration.connectTimeout
+        limits = ListenerLimits(configuration)
+        if configuration.kind.isWebSocket {
+            upgrade = UpgradeOptions(configuration)
+        }
+    }
+}
+
+extension PollerKind {
+    init(_ poller: Configuration.Poller) {
+        switch poller {
+        case .auto: self = .automatic
+        case .epoll: self = .epoll
+        case .uring: self = .uring
+        }
+    }
+}
+
+extension Policy.PeerCertificate {
+    /// Extracts the fields that authenticators and tenant rules need from a certificate that TLS
+    /// has verified.
+    init(_ certificate: EventLoops.PeerCertificate) {
+        self.init()
+        commonName = certificate.commonName ?? ""
+        organization = certificate.organization ?? ""
+        organizationalUnit = certificate.organizationalUnit ?? ""
+        alternativeNames = certificate.alternativeNames
+        fingerprint = Digest.sha256(certificate.der)
+    }
+
+    /// A certificate that a trusted proxy has verified. The other fields are unknown.
+    init(proxiedCommonName: String) {
+        self.init()
+        commonName = proxiedCommonName
+    }
+}

@@ -1,0 +1,60 @@
+import Base
+import EventLoops
+import KV
+import NodeAPI
+import Policy
+
+/// Runs the requests of a backup on the store's export thread.
+extension WorkerShell {
+    func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal? {
+        guard let store = options.store else { return .noStore }
+        let address = WorkerAddress(node: options.node, worker: loop.worker)
+        let isQueued = store.exports.run { [handle = loop.handle] exports, now in
+            let response: BackupResponse
+            do throws(StoreError) {
+                response = try request.perform(on: exports, of: store, at: address, now: now)
+            } catch {
+                response = .failed("node \(address.node.rawValue): \(error)")
+            }
+            // If the mailbox is full, the request times out and the range is exported again.
+            let completion = NodeRequest.backup(.completed(response))
+            _ = handle.post(completion.envelope(ticket: ticket, to: address))
+        }
+        return isQueued ? nil : .busy
+    }
+}
+
+extension BackupRequest {
+    fileprivate func perform(
+        on exports: StateExports, of store: NodeStore, at address: WorkerAddress, now: Instant
+    ) throws(StoreError) -> BackupResponse {
+        switch self {
+        case .open(let kind, _, let barrier):
+            guard let barrier, let index = barrier.index else { return .notLeader(nil) }
+            // The number is random, so that a reader cannot continue in an export that was opened
+            // after a restart.
+            let number = SecureRandom.uint64()
+            let keys = kind == .system ? ConfigurationRows.keys : .all
+            switch try exports.open(
+                number, of: barrier.range, through: index, within: keys, now: now)
+            {
+            case .tooMany: return .refused(.busy)
+            case .behind:
+                store.requestExportCheckpoint(of: address.worker)
+                return .waiting(address, barrier)
+            case .opened(let state):
+                return .opened(
+                    .init(
+                        node: address.node, number: number,
+                        cluster: store.directory.identity.cluster.description,
+                        clusterVersion: max(state.version, store.directory.format),
+                        end: state.descriptor.bounds.end, time: state.time, term: state.logTerm))
+            }
+        case .read(let number, let offset):
+            let part = try exports.read(number, at: offset, now: now)
+            return part.map { .part($0) } ?? .refused(.noExport)
+        case .close(let number): return exports.close(number) ? .closed : .refused(.noExport)
+        case .completed(let response): return response
+        }
+    }
+}

@@ -1,0 +1,332 @@
+import Base
+import Policy
+
+/// The authenticator, the authorizer and the tenant table that the loops use, built from the
+/// current configuration and the replicated one (`store`).
+///
+/// A reload replaces all parts together. If a file is broken, the old parts stay, because new users
+/// under old rules could get more access than the operator wrote; only revocations take effect.
+/// Loops call `permissions(for:)` again for the connections of `restrictedTenants` when `epoch`
+/// rises, which disconnects clients whose login is no longer valid.
+///
+/// Exists for the lifetime of the process; `stop` stops its threads. Reloads must not run
+/// concurrently.
+package final class AccessControl: Authenticator, TenantScopedAuthoriser {
+    private struct Parts {
+        var authenticator: any Authenticator
+        var authoriser: any Authoriser
+        var options: Configuration.Authentication
+        var rule: TenantRule
+        /// The bans of the last successful load.
+        var loadedBans: BanTable
+        /// `loadedBans`, plus the bans of the last reload if that failed on another file.
+        var bans: BanTable
+        var warnings: [String]
+        var external: ExternalAccess
+        var rules: AccessTable?
+
+        init(
+            _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
+            _ store: ConfigurationStore
+        ) {
+            let chain = AccessControl.authenticator(configuration, passwords, store, files.external)
+            rule = configuration.tenancy.rule
+            authenticator =
+                rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
+            external = files.external
+            rules = files.rules
+            let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
+            authoriser = StoredRulesAuthoriser(within: file, store: store)
+            options = configuration.authentication
+            loadedBans = files.bans
+            bans = files.bans
+            warnings =
+                files.passwords.warnings(with: configuration.authentication).messages
+                + files.bans.warnings.messages
+                + (files.rules?.warnings.messages ?? [])
+        }
+    }
+
+    /// The contents of the files that a configuration names.
+    private struct Files {
+        var rules: AccessTable?
+        var passwords: PasswordTable
+        var bans: BanTable
+
+        var external: ExternalAccess
+
+        init(_ configuration: Configuration, _ loader: ExternalAccess.Loader?)
+            throws(PolicyFileError)
+        {
+            let options = configuration.authorisation
+            rules =
+                options.file.isEmpty
+                ? nil : try PolicyFiles.rules(options.file, format: options.format)
+            passwords = try AccessControl.passwords(configuration.authentication)
+            bans = try AccessControl.bans(configuration.authentication)
+            external = try ExternalAccess.load(configuration, with: loader)
+        }
+    }
+
+    package let tenants: TenantStore
+    /// This node's view of the replicated configuration.
+    package let store: ConfigurationStore
+    private let parts: Guarded<Parts>
+    /// The thread on which `store` parses rules and tenant settings.
+    private let parser: BlockingPool
+    /// Shared across reloads, because it caches verified passwords.
+    private let passwords: PasswordAuthenticator
+    private let loadExternal: ExternalAccess.Loader?
+    private let wallTime: @Sendable () -> WallTime
+
+    /// `random` returns the requested number of unpredictable bytes.
+    package init(
+        _ configuration: Configuration, external: ExternalAccess.Loader? = nil, processors: Int = 1,
+        wallTime: @escaping @Sendable () -> WallTime,
+        random: @escaping @Sendable (Int) -> [UInt8]
+    ) throws(PolicyFileError) {
+        self.wallTime = wallTime
+        let authentication = configuration.authentication
+        loadExternal = external
+        let files = try Files(configuration, loadExternal)
+        tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
+        parser = BlockingPool(threadCount: 1, queueLimit: 1)
+        store = ConfigurationStore(tenants: tenants, helper: parser)
+        store.admitsUsers = authentication.order.contains(.store)
+        let pool = BlockingPool(
+            threadCount: authentication.hashThreadCount(processors: processors),
+            queueLimit: authentication.hashQueue)
+        passwords = PasswordAuthenticator(
+            files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
+            wallTime: wallTime, random: random)
+        parts = Guarded(Parts(configuration, files, passwords, store))
+        store.recordRestriction(of: nil)
+    }
+
+    /// Warnings about the files of the last successful load, for the log.
+    package var warnings: [String] { parts.withLock { $0.warnings } }
+
+    /// A view of the parts that are in force now.
+    package var inspector: AccessInspector {
+        var inspector = AccessInspector(store: store)
+        inspector.isInPasswordFile = { [passwords] in passwords.fingerprint(of: $0) != nil }
+        parts.withLock { parts in
+            inspector.rule = parts.rule
+            inspector.fileRules = parts.rules
+            inspector.fileBans = parts.bans
+            inspector.hasExternalLogins = parts.options.order.contains { $0 == .jwt || $0 == .http }
+            inspector.isAnonymousOnly = parts.options.order == [.anonymous]
+            inspector.hasCallback = parts.external.authoriser != nil
+        }
+        return inspector
+    }
+
+    /// Applies a changed configuration and reads its files again. If a file is broken, only the
+    /// tenant settings, removed users, changed passwords and new bans take effect.
+    package func reload(_ configuration: Configuration) throws(PolicyFileError) {
+        tenants.replace { Self.table(configuration.tenancy, $0) }
+        let files: Files
+        do {
+            files = try Files(configuration, loadExternal)
+        } catch {
+            applyRevocations(configuration.authentication)
+            throw error
+        }
+        let fresh = Parts(configuration, files, passwords, store)
+        passwords.reload(files.passwords, rule: configuration.tenancy.rule)
+        parts.withLock { $0 = fresh }
+        store.admitsUsers = configuration.authentication.order.contains(.store)
+        store.recordRestriction(of: nil)
+    }
+
+    /// Revokes passwords and adds bans according to the files that can be read.
+    private func applyRevocations(_ options: Configuration.Authentication) {
+        var hasChanged = false
+        if options.order.contains(.password), let table = try? Self.passwords(options) {
+            hasChanged = passwords.revoke(accordingTo: table)
+        }
+        let loaded = parts.withLock { $0.loadedBans }
+        if let bans = try? Self.bans(options), bans != loaded {
+            let merged = loaded.merging(bans)
+            parts.withLock { $0.bans = merged }
+            hasChanged = true
+        }
+        if hasChanged { store.recordRestriction(of: nil) }
+    }
+
+    /// Stops the threads that verify passwords and parse stored rules.
+    package func stop() {
+        passwords.stop()
+        parser.stop()
+    }
+
+    package var methods: [String] { parts.withLock { $0.authenticator }.methods }
+
+    package func authenticate(
+        _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
+    ) -> AuthenticationResult? {
+        let (authenticator, areBans) = parts.withLock { ($0.authenticator, !$0.bans.isEmpty) }
+        guard areBans || store.snapshot.count(of: .ban) > 0 else {
+            return authenticator.authenticate(request, completion)
+        }
+        return BanningAuthenticator(
+            inner: authenticator, bansRequest: { self.bans($0) }, bansClient: { self.bans($0) }
+        ).authenticate(request, completion)
+    }
+
+    package var epoch: UInt64 { store.restrictionCount }
+
+    package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
+        store.restrictedTenants(since: epoch)
+    }
+
+    package func permissions(for client: ClientIdentity) -> Permissions {
+        if let source = bans(client) {
+            return .compiled(source == .file ? Self.banned : Self.bannedInStore)
+        }
+        guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
+        let (authoriser, options, external) = parts.withLock {
+            ($0.authoriser, $0.options, $0.external)
+        }
+        guard isLoginValid(client, options) else { return .compiled(Self.revoked) }
+        if let value = client.login?.tenantValue,
+            parts.withLock({ $0.rule.tenant(for: value) }) != client.tenant
+        {
+            return .compiled(Self.tenantChanged)
+        }
+        return external.restrict(authoriser.permissions(for: client), of: client)
+    }
+
+    package func judge(
+        _ action: AccessAction, of client: ClientIdentity,
+        _ completion: @escaping AccessCompletion
+    ) -> AccessVerdict? {
+        parts.withLock { $0.external.authoriser ?? $0.authoriser }
+            .judge(action, of: client, completion)
+    }
+
+    // MARK: Revocation and bans
+
+    /// The permissions of clients that may no longer be connected.
+    private static let banned = noAccess(
+        EventCause("the client is banned", "authentication.banFile"))
+    private static let bannedInStore = noAccess(
+        EventCause(BanSource.store.describe("the client is banned")))
+    private static let tenantRemoved = noAccess(
+        EventCause("the client's tenant was removed", "tenancy.unknown"))
+    private static let tenantChanged = noAccess(
+        EventCause("the login no longer leads to this tenant", "tenancy.map", "tenancy.fallback"))
+    private static let revoked = noAccess(
+        EventCause(
+            "the user was removed, its password changed, or its login method was turned off",
+            "authentication.passwordFile", "authentication.order"))
+
+    private static func noAccess(_ cause: EventCause) -> CompiledPermissions {
+        CompiledPermissions(
+            [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
+            disconnectCause: cause)
+    }
+
+    /// Whether the credentials with which the client connected would still be accepted.
+    private func isLoginValid(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        if client.isFromOtherNode { return isRemoteLoginValid(client, options) }
+        return switch client.login?.method ?? .anonymous {
+        case .password(let fingerprint):
+            passwords.fingerprint(of: client.loginName) == fingerprint
+        case .external(let grant): parts.withLock { $0.external.sources.contains(grant.source) }
+        case .storedPassword(let fingerprint):
+            (options.order.contains(.store) || admitsAnonymous(client, options))
+                && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
+        case .certificate: options.order.contains(.certificate)
+        case .anonymous: admitsAnonymous(client, options)
+        }
+    }
+
+    /// Another node may have other login methods, and other salts in its password file.
+    private func isRemoteLoginValid(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        switch client.login?.method ?? .anonymous {
+        case .password:
+            !options.order.contains(.password) || passwords.fingerprint(of: client.loginName) != nil
+        case .storedPassword(let fingerprint):
+            store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
+        case .anonymous, .certificate, .external: true
+        }
+    }
+
+    /// An unverified user name counts only if anonymous is the only method.
+    private func admitsAnonymous(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        options.order.contains(.anonymous)
+            && (client.loginName.isEmpty || options.order == [.anonymous])
+            && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
+    }
+
+    private func bans(_ request: AuthenticationRequest) -> BanSource? {
+        let now = wallTime()
+        if parts.withLock({ $0.bans }).bans(request, now) { return .file }
+        return store.snapshot.bans(request, now) ? .store : nil
+    }
+
+    private func bans(_ client: ClientIdentity) -> BanSource? {
+        let (file, stored) = (parts.withLock { $0.bans }, store.snapshot)
+        guard !file.isEmpty || stored.count(of: .ban) > 0 else { return nil }
+        let now = wallTime()
+        return file.bans(client, now) ? .file : stored.bans(client, now) ? .store : nil
+    }
+
+    private static func bans(
+        _ options: Configuration.Authentication
+    ) throws(PolicyFileError) -> BanTable {
+        options.banFile.isEmpty ? BanTable() : try PolicyFiles.bans(options.banFile)
+    }
+
+    private static func passwords(
+        _ options: Configuration.Authentication
+    ) throws(PolicyFileError) -> PasswordTable {
+        options.order.contains(.password)
+            ? try PolicyFiles.passwords(options.passwordFile) : PasswordTable()
+    }
+
+    private static func authenticator(
+        _ configuration: Configuration, _ passwords: PasswordAuthenticator,
+        _ store: ConfigurationStore, _ external: ExternalAccess
+    ) -> any Authenticator {
+        let options = configuration.authentication
+        let rule = configuration.tenancy.rule
+        let stored = PasswordMethod.StoredUsers(store: store, rule: rule)
+        let chain = AuthenticatorChain(
+            options.order.enumerated().map { index, method -> any Authenticator in
+                let later = options.order.dropFirst(index + 1)
+                return switch method {
+                case .password: PasswordMethod(passwords: passwords, later: later)
+                case .store: PasswordMethod(passwords: passwords, stored: stored, later: later)
+                case .jwt: external.jwt ?? AuthenticatorChain([])
+                case .http: external.http ?? AuthenticatorChain([])
+                case .certificate:
+                    CertificateAuthenticator(field: options.certificateUser, rule: rule)
+                case .anonymous:
+                    AnonymousAuthenticator(
+                        allowsRemote: options.anonymous == .everywhere,
+                        takesUsername: options.order == [.anonymous], rule: rule)
+                }
+            })
+        if options.order.contains(.store) { return chain }
+        return UnlistedStoreAuthenticator(
+            inner: chain, passwords: passwords, users: stored, options: options)
+    }
+
+    private static func table(
+        _ tenancy: Configuration.Tenancy, _ table: TenantTable
+    ) -> TenantTable {
+        var table = table
+        table.configure(
+            defaults: tenancy.defaults, tenants: tenancy.tenants,
+            acceptsUnknown: tenancy.unknown == .accept)
+        return table
+    }
+}

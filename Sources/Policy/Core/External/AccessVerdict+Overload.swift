@@ -1,4 +1,0 @@
-extension AccessVerdict {
-    /// The reason of a check that has failed because too many others were waiting.
-    package static let overloadReason = "too many authorization checks are pending"
-}

@@ -1,0 +1,24 @@
+import RangeModel
+
+/// Identifies the rows of the replicated configuration in the `system` store. `SystemMachine` has
+/// their layout.
+package enum ConfigurationRows {
+    /// The first byte of every key, and of the command that changes them.
+    package static let tag: UInt8 = 128
+
+    /// The keys of the replicated configuration, without those of the node registry.
+    package static let keys = KeyBounds(prefix: [tag])
+
+    /// Whether a key of the configuration belongs to a record, and not to the revisions.
+    package static func isRecord(_ key: [UInt8]) -> Bool {
+        key != [tag, 0]
+    }
+
+    /// The sink or source in a row of the configuration, or nil for any other row.
+    package static func connector(key: [UInt8], value: [UInt8]) -> StoredConnector? {
+        guard let key = StoredKey(bytes: key.dropFirst()), key.kind == .connector else {
+            return nil
+        }
+        return StoredConnector(key: key, value: Array(value.dropFirst(8)))
+    }
+}

@@ -1,0 +1,150 @@
+import Base
+
+/// Describes a range: its part of the key space, its replicas and its leader.
+///
+/// A range is split or merged only through its own log, which increments `boundaryVersion`. Of two
+/// overlapping descriptors, the one with the higher boundary version is newer.
+package struct RangeDescriptor: Equatable, Sendable {
+    package var id: RangeID
+    package var bounds: KeyBounds
+    /// Increases with every split and merge, starting at 1. Both halves of a split get their
+    /// parent's version plus one.
+    package var boundaryVersion: UInt64
+    /// Increases with every change of voters or learners, starting at 1.
+    package var configurationVersion: UInt64
+    /// Term of the leader named here.
+    package var leaderTerm: UInt64
+    /// Node and home worker of the leader; nil while there is none.
+    package var leader: WorkerAddress?
+    package var voters: [NodeID]
+    package var learners: [NodeID]
+
+    package init(
+        id: RangeID, bounds: KeyBounds, boundaryVersion: UInt64 = 1,
+        configurationVersion: UInt64 = 1, leaderTerm: UInt64 = 1, leader: WorkerAddress?,
+        voters: [NodeID], learners: [NodeID] = []
+    ) {
+        self.id = id
+        self.bounds = bounds
+        self.boundaryVersion = boundaryVersion
+        self.configurationVersion = configurationVersion
+        self.leaderTerm = leaderTerm
+        self.leader = leader
+        self.voters = voters
+        self.learners = learners
+    }
+
+    package func hasReplica(on node: NodeID) -> Bool {
+        voters.contains(node) || learners.contains(node)
+    }
+
+    /// Whether this descriptor is more recent than `other`, which describes the same range.
+    package func isNewer(than other: RangeDescriptor) -> Bool { recency > other.recency }
+
+    /// Orders the descriptors of one range.
+    package typealias Recency = (boundary: UInt64, configuration: UInt64, term: UInt64, hasLeader: Int)
+
+    @inline(__always)
+    package var recency: Recency {
+        (boundaryVersion, configurationVersion, leaderTerm, leader == nil ? 0 : 1)
+    }
+}
+
+extension RangeDescriptor {
+    package static let formatVersion: UInt8 = 1
+
+    /// Layout: Docs/Internals/FORMATS.md, range descriptor.
+    package func encode(into writer: inout ByteWriter) {
+        writer.append(Self.formatVersion)
+        writer.append(rangeID: id)
+        writer.append(bigEndian: boundaryVersion)
+        writer.append(bigEndian: configurationVersion)
+        writer.append(bigEndian: leaderTerm)
+        writer.append((bounds.end == nil ? 0 : 1) | (leader == nil ? 0 : 2))
+        writer.append(lengthPrefixed32: bounds.start.span.bytes)
+        if let end = bounds.end { writer.append(lengthPrefixed32: end.span.bytes) }
+        if let leader { writer.append(address: leader) }
+        for nodes in [voters, learners] {
+            writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
+            for node in nodes { writer.append(bigEndian: node.rawValue) }
+        }
+    }
+
+    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
+        id = try reader.readRangeID(bytes)
+        boundaryVersion = try reader.readUInt64(bytes)
+        configurationVersion = try reader.readUInt64(bytes)
+        leaderTerm = try reader.readUInt64(bytes)
+        let flags = try reader.readUInt8(bytes)
+        bounds = .all
+        bounds.start = bytes.array(try reader.takeLengthPrefixed32(bytes))
+        if flags & 1 != 0 { bounds.end = bytes.array(try reader.takeLengthPrefixed32(bytes)) }
+        leader = flags & 2 != 0 ? try reader.readWorkerAddress(bytes) : nil
+        voters = try Self.readNodes(bytes, reader: &reader)
+        learners = try Self.readNodes(bytes, reader: &reader)
+    }
+
+    private static func readNodes(
+        _ bytes: RawSpan, reader: inout ByteReader
+    ) throws(ByteShortage) -> [NodeID] {
+        let count = Int(try reader.readUInt16(bytes))
+        guard count <= RangeLimits.replicasMax else { throw ByteShortage() }
+        var nodes: [NodeID] = []
+        for _ in 0..<count { nodes.append(NodeID(try reader.readUInt64(bytes))) }
+        return nodes
+    }
+
+    /// Several descriptors: count u16, then each. At most `RangeLimits.descriptorsPerMessage`.
+    package static func encode(_ list: [RangeDescriptor], into writer: inout ByteWriter) {
+        writer.append(bigEndian: UInt16(truncatingIfNeeded: list.count))
+        for descriptor in list { descriptor.encode(into: &writer) }
+    }
+
+    package static func decodeList(
+        _ bytes: RawSpan, reader: inout ByteReader
+    ) throws(ByteShortage) -> [RangeDescriptor] {
+        let count = Int(try reader.readUInt16(bytes))
+        guard count <= RangeLimits.descriptorsPerMessage else { throw ByteShortage() }
+        var list: [RangeDescriptor] = []
+        for _ in 0..<count {
+            list.append(try RangeDescriptor(bytes, reader: &reader))
+        }
+        return list
+    }
+}
+
+extension RangeID {
+    /// The only range of the system store. It holds cluster membership and node liveness.
+    package static let system = RangeID(store: .system, number: 1)
+
+    /// The range's name as shown to operators.
+    package var name: String { "\(store) range \(number)" }
+}
+
+extension ByteWriter {
+    /// Range id: store u8, number u64.
+    package mutating func append(rangeID id: RangeID) {
+        append(id.store.rawValue)
+        append(bigEndian: id.number)
+    }
+
+    /// Worker address: node u64, worker u16.
+    package mutating func append(address: WorkerAddress) {
+        append(bigEndian: address.node.rawValue)
+        append(bigEndian: address.worker.rawValue)
+    }
+}
+
+extension ByteReader {
+    package mutating func readRangeID(_ bytes: RawSpan) throws(ByteShortage) -> RangeID {
+        guard let store = StoreKind(rawValue: try readUInt8(bytes)) else { throw ByteShortage() }
+        return RangeID(store: store, number: try readUInt64(bytes))
+    }
+
+    package mutating func readWorkerAddress(_ bytes: RawSpan) throws(ByteShortage) -> WorkerAddress
+    {
+        let node = NodeID(try readUInt64(bytes))
+        return WorkerAddress(node: node, worker: WorkerIndex(try readUInt16(bytes)))
+    }
+}
