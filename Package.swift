@@ -227,7 +227,6 @@ if !coreOnly {
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
-        .package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"),
         // Used only by Perf.
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ]
@@ -264,7 +263,6 @@ if !coreOnly {
             name: "Integrations",
             dependencies: [
                 "Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL",
-                .product(name: "JWTKit", package: "jwt-kit"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),

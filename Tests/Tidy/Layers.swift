@@ -106,7 +106,7 @@ enum Layers {
     /// reach the C library only through CLinux, so that all calls are in one place.
     static let librariesOfControlPlane: Set<String> = [
         "FoundationEssentials", "Glibc", "Synchronization", "Logging", "Hummingbird",
-        "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes", "JWTKit",
+        "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
         "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]

@@ -10,6 +10,9 @@
 #include <openssl/rand.h>
 #include <openssl/kdf.h>
 #include <openssl/hmac.h>
+#include <openssl/param_build.h>
 #include "apus_tls.h"
+
+static const int apus_public_key_selection = EVP_PKEY_PUBLIC_KEY;
 
 #endif

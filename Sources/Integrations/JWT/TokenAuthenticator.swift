@@ -91,16 +91,16 @@ final class TokenAuthenticator: Authenticator {
     private func signer(of token: [UInt8]) async throws(AuthenticationRefusal) -> TokenKey {
         let header = try TokenHeader.parse(token)
         let known = keys.filter { $0.fits(header) } + (keySet?.fitting(header) ?? [])
-        for key in known where await key.verifies(token, header) { return key }
+        for key in known where key.verifies(token, header) { return key }
         // An issuer may replace a key without a key ID, or under the same one.
         let isAsymmetric = ["RS", "PS", "ES", "Ed"].contains(where: header.alg.hasPrefix)
         let fetched =
             isAsymmetric ? try await keySet?.fetchKeys(for: header, except: known) ?? [] : []
-        for key in fetched where await key.verifies(token, header) { return key }
+        for key in fetched where key.verifies(token, header) { return key }
         throw .badUserOrPassword(
             known.isEmpty && fetched.isEmpty
                 ? "no key fits the token's \(header.summary)"
-                : "the token's signature is wrong, or its claims are not a JSON object")
+                : "the token's signature is wrong")
     }
 
     private static func refused(_ refusal: AuthenticationRefusal) -> AuthenticationResult {

@@ -1,5 +1,4 @@
 import Base
-import JWTKit
 import Policy
 
 /// A key that verifies tokens. Its type fixes its algorithms, so a token cannot choose `none`, or
@@ -7,42 +6,31 @@ import Policy
 struct TokenKey: Sendable {
     enum Material: Sendable {
         case secret([UInt8])
-        case rsa(Insecure.RSA.PublicKey)
-        case p256(ES256PublicKey)
-        case p384(ES384PublicKey)
-        case p521(ES512PublicKey)
-        case ed25519(EdDSA.PublicKey)
+        case publicKey(PublicKey)
 
         /// RFC 7518 requires a secret at least as long as the algorithm's hash.
         var algorithms: [String] {
             switch self {
             case .secret(let bytes):
                 [256, 384, 512].filter { $0 <= bytes.count * 8 }.map { "HS\($0)" }
-            case .rsa: ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
-            case .p256: ["ES256"]
-            case .p384: ["ES384"]
-            case .p521: ["ES512"]
-            case .ed25519: ["EdDSA", "Ed25519"]
+            case .publicKey(let key):
+                switch key.kind {
+                case .rsa: ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
+                case .ecdsa(.p256): ["ES256"]
+                case .ecdsa(.p384): ["ES384"]
+                case .ecdsa(.p521): ["ES512"]
+                case .ed25519: ["EdDSA", "Ed25519"]
+                }
             }
         }
 
+        /// These bytes must never change, because stored wills hold their fingerprint.
         var bytes: [UInt8] {
             switch self {
             case .secret(let bytes): bytes
-            case .rsa(let key): Array(key.pemRepresentation.utf8)
-            case .p256(let key): Array(key.pemRepresentation.utf8)
-            case .p384(let key): Array(key.pemRepresentation.utf8)
-            case .p521(let key): Array(key.pemRepresentation.utf8)
-            case .ed25519(let key): Array(key.pemRepresentation.utf8)
+            case .publicKey(let key): key.pem
             }
         }
-    }
-
-    /// Leaves the claims to `TokenClaims`.
-    private struct UnreadPayload: JWTPayload {
-        init(from decoder: any Decoder) {}
-
-        func verify(using algorithm: some JWTAlgorithm) {}
     }
 
     private let material: Material
@@ -71,21 +59,11 @@ struct TokenKey: Sendable {
     }
 
     /// Whether this key signed the token. The key must fit the header.
-    func verifies(_ token: [UInt8], _ header: TokenHeader) async -> Bool {
-        let digest: DigestAlgorithm =
-            header.alg.hasSuffix("512") ? .sha512 : header.alg.hasSuffix("384") ? .sha384 : .sha256
-        // A collection falls back to its default key for any header, so give it only this key.
-        let keys = JWTKeyCollection()
+    func verifies(_ token: [UInt8], _ header: TokenHeader) -> Bool {
+        guard let signature = TokenSignature(token, algorithm: header.alg) else { return false }
         switch material {
-        case .secret(let bytes): await keys.add(hmac: HMACKey(from: bytes), digestAlgorithm: digest)
-        case .rsa(let key) where header.alg.hasPrefix("PS"):
-            await keys.add(pss: key, digestAlgorithm: digest)
-        case .rsa(let key): await keys.add(rsa: key, digestAlgorithm: digest)
-        case .p256(let key): await keys.add(ecdsa: key)
-        case .p384(let key): await keys.add(ecdsa: key)
-        case .p521(let key): await keys.add(ecdsa: key)
-        case .ed25519(let key): await keys.add(eddsa: key)
+        case .secret(let bytes): return signature.isValid(secret: bytes)
+        case .publicKey(let key): return signature.isValid(key)
         }
-        return (try? await keys.verify(token, as: UnreadPayload.self)) != nil
     }
 }

@@ -1,5 +1,4 @@
 import Base
-import JWTKit
 import NodeSetup
 import Policy
 
@@ -85,7 +84,7 @@ enum TokenKeyFiles {
         let blocks = String(decoding: bytes, as: UTF8.self)
             .split(separator: "-----BEGIN", omittingEmptySubsequences: false).dropFirst()
         let encodings = blocks.isEmpty ? [Base64.decodeLeniently(bytes) ?? bytes] : blocks.map(der)
-        let keys = encodings.compactMap(material(der:)).map { TokenKey($0) }
+        let keys = encodings.compactMap(PublicKey.decode).map { TokenKey(.publicKey($0)) }
         return keys.count == encodings.count ? keys : nil
     }
 
@@ -96,25 +95,5 @@ enum TokenKeyFiles {
         guard parts.count > 2, parts[2].hasPrefix("END") else { return [] }
         return Base64.decodeLeniently(
             parts[1].replacing("\\n", with: "").filter { !$0.isWhitespace }.utf8) ?? []
-    }
-
-    /// JWTKit reads only PEM, with lines of 64 characters.
-    private static func material(der: [UInt8]) -> TokenKey.Material? {
-        let text = Base64.encode(der)
-        let body = stride(from: 0, to: text.count, by: 64)
-            .map { String(decoding: text[$0...].prefix(64), as: UTF8.self) + "\n" }.joined()
-        return ["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"].lazy
-            .compactMap { material("-----BEGIN \($0)-----\n\(body)-----END \($0)-----") }.first
-    }
-
-    private static func material(_ pem: String) -> TokenKey.Material? {
-        let parsers: [() throws -> TokenKey.Material] = [
-            { try .rsa(.init(pem: pem)) }, { try .rsa(.init(certificatePEM: pem)) },
-            { try .p256(.init(pem: pem)) }, { try .p256(.init(certificate: pem)) },
-            { try .p384(.init(pem: pem)) }, { try .p384(.init(certificate: pem)) },
-            { try .p521(.init(pem: pem)) }, { try .p521(.init(certificate: pem)) },
-            { try .ed25519(.init(pem: pem)) },
-        ]
-        return parsers.lazy.compactMap { try? $0() }.first
     }
 }

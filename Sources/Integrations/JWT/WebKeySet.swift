@@ -1,5 +1,5 @@
+import Base
 import FoundationEssentials
-import JWTKit
 
 /// Decodes a JSON Web Key Set (RFC 7517). Entries that cannot verify signatures are skipped, as the
 /// RFC asks; so are shared secrets, which a published set must not hold.
@@ -27,22 +27,19 @@ enum WebKeySet {
             case operations = "key_ops"
         }
 
-        func key() throws -> TokenKey? {
-            guard use == nil || use == "sig", operations?.contains("verify") ?? true else {
-                return nil
-            }
-            let point = (x: x ?? "", y: y ?? "")
-            let material: TokenKey.Material
-            switch (kty, crv) {
-            case ("RSA", _): material = try .rsa(.init(modulus: n ?? "", exponent: e ?? ""))
-            case ("EC", "P-256"): material = try .p256(.init(parameters: point))
-            case ("EC", "P-384"): material = try .p384(.init(parameters: point))
-            case ("EC", "P-521"): material = try .p521(.init(parameters: point))
-            case ("OKP", "Ed25519"): material = try .ed25519(.init(x: point.x, curve: .ed25519))
-            default: return nil  // foreign enum: the key types of RFC 7518
-            }
-            let key = TokenKey(material, id: kid, algorithm: alg)
+        func key() -> TokenKey? {
+            guard use == nil || use == "sig", operations?.contains("verify") ?? true, let publicKey
+            else { return nil }
+            let key = TokenKey(.publicKey(publicKey), id: kid, algorithm: alg)
             return key.algorithms.isEmpty ? nil : key
+        }
+
+        private var publicKey: PublicKey? {
+            func bytes(_ text: String?) -> [UInt8] { Base64.decodeLeniently((text ?? "").utf8) ?? [] }
+            if kty == "RSA" { return .rsa(modulus: bytes(n), exponent: bytes(e)) }
+            if kty == "OKP", crv == "Ed25519" { return .ed25519(bytes(x)) }
+            guard kty == "EC", let curve = crv.flatMap(PublicKey.Curve.init) else { return nil }
+            return .ecdsa(curve, x: bytes(x), y: bytes(y))
         }
     }
 
