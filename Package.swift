@@ -215,7 +215,7 @@ var targets: [Target] = [
             "Base", "MQTT", "Raft", "EventLoops", "Cluster", "RangeModel", "KV", "Dist", "Policy",
             "NodeAPI", "NodeSetup", "Broker", "NodeRuntime", "CMallocCount",
         ]),
-    .target(name: "PerfReport", path: "Perf/Report", swiftSettings: swiftSettings),
+    .target(name: "PerfReport", dependencies: ["Base"], path: "Perf/Report", swiftSettings: swiftSettings),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
 ]
 
@@ -312,7 +312,7 @@ if !coreOnly {
         .target(
             name: "PerfLoad",
             dependencies: [
-                "Base", "MQTT", "WebSocket", "EventLoops", "CLinux", "PerfReport",
+                "Base", "MQTT", "WebSocket", "EventLoops", "CLinux", "JSONCoding", "PerfReport",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ], path: "Perf/Load", swiftSettings: swiftSettings),
         tests(

@@ -42,8 +42,8 @@ link() { # product, further arguments
         "${smaller[@]}" "$@" "${runtime[@]}" -lssl -lcrypto -luring -largon2 -lcrypt
 }
 
-# `apus` uses only FoundationEssentials, so this link fails if any of its code needs ICU.
+# The programs use only FoundationEssentials, so a link fails if any of their code needs ICU.
 link apus "$output/commit.o" -Xlinker --export-dynamic-symbol=apus_build_commit \
     -ljemalloc -lrocksdb -lcurl -lyaml
-link apus-perf -lCoreFoundation -l_FoundationICU
+link apus-perf
 rm "$output/commit.o"

@@ -53,7 +53,7 @@ install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packagi
 
 {
     echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception) and"
-    echo "code from the following Swift packages. apus-perf also links ICU (Unicode License)."
+    echo "code from the following Swift packages."
     for notice in "$checkouts"/*/{LICENSE,NOTICE}*; do
         [ -f "$notice" ] || continue
         printf '\n===== %s =====\n\n' "${notice#"$checkouts"/}"

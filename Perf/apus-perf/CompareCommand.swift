@@ -1,6 +1,6 @@
 import ArgumentParser
 import EventLoops
-import Foundation
+import FoundationEssentials
 import Glibc
 import PerfReport
 import Synchronization
@@ -108,7 +108,7 @@ struct CompareCommand: ParsableCommand {
             return record
         }
         let text = "\n" + Verdict(records).text() + "\n" + RatioTable(records).text()
-        FileHandle.standardOutput.write(Data(text.utf8))
+        TextOutput.standardOutput.write(text)
         if let html { try PageFile.write(records, title: nil, to: html) }
         if generator.hasFoundFault || hasFailed { throw ExitCode(1) }
     }
@@ -125,7 +125,7 @@ struct CompareCommand: ParsableCommand {
     }
 
     private func say(_ text: String) {
-        FileHandle.standardError.write(Data((text + "\n").utf8))
+        TextOutput.standardError.write(text + "\n")
     }
 
     /// Appends a run immediately, so that an interrupted comparison keeps its results so far.
@@ -134,15 +134,9 @@ struct CompareCommand: ParsableCommand {
     ) throws {
         var record = record
         record.head.broker = broker.description
-        if !FileManager.default.fileExists(atPath: path) {
-            _ = FileManager.default.createFile(atPath: path, contents: nil)
-        }
-        guard let file = FileHandle(forWritingAtPath: path) else {
+        guard let file = TextOutput(appendingTo: path), file.write(try record.text()) else {
             throw ComparisonError(subject: path, reason: "cannot be written")
         }
-        try file.seekToEnd()
-        try file.write(contentsOf: Data(try record.text().utf8))
-        try file.close()
     }
 }
 

@@ -1,7 +1,8 @@
 import ArgumentParser
 import Base
 import CommandLines
-import Foundation
+import FoundationEssentials
+import Glibc
 import PerfLoad
 import PerfReport
 
@@ -87,7 +88,7 @@ struct FairnessCommand: ParsableCommand {
         }
         // The first phase is quiet, so the quiet phases are the baseline of the ratios.
         let text = "\n" + RatioTable(records).text() + "\n" + found.summary + "\n"
-        if !common.quiet { FileHandle.standardOutput.write(Data(text.utf8)) }
+        if !common.quiet { TextOutput.standardOutput.write(text) }
         if let end = records.last?.end, let victim = found.victim {
             try observer.finish(end, victim)
         }

@@ -1,8 +1,10 @@
 import ArgumentParser
 import CommandLines
 import EventLoops
-import Foundation
+import FoundationEssentials
+import Glibc
 import PerfLoad
+import PerfReport
 
 /// Tests a cluster of store and front nodes with more connections than one process can hold.
 struct FleetCommand: ParsableCommand {
@@ -86,14 +88,15 @@ struct FleetCommand: ParsableCommand {
         var options = FleetRun.Options()
         (options.seconds, options.timeout, options.settings) = (duration.value, timeout.value, set)
         let files = FileManager.default
-        options.program = apus ?? Bundle.main.bundlePath + "/apus"
+        let ownPath = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
+        options.program = apus ?? ownPath.deletingLastPathComponent().path + "/apus"
         guard files.isExecutableFile(atPath: options.program) else {
             throw ValidationError("\(options.program) is not a program; give its path with --apus")
         }
         let directory = files.temporaryDirectory.path + "/apus-fleet-\(UUID().uuidString.prefix(8))"
         try files.createDirectory(atPath: directory, withIntermediateDirectories: false)
         let run = FleetRun(plan, options, directory: directory) {
-            try? FileHandle.standardOutput.write(contentsOf: Data(($0 + "\n").utf8))
+            TextOutput.standardOutput.write($0 + "\n")
         }
         guard try run.run() else { throw ExitCode(1) }
         if !keep { try files.removeItem(atPath: directory) }

@@ -1,12 +1,12 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import PerfLoad
 import PerfReport
 
 /// Reports a run to the terminal and to a file.
 final class Observers: RunObserver {
     private let terminal: TerminalLines?
-    private let file: FileHandle?
+    private let file: TextOutput?
     private let name: String?
     private var outcome: LoadOutcome?
 
@@ -14,13 +14,9 @@ final class Observers: RunObserver {
         terminal = arguments.quiet ? nil : TerminalLines()
         name = arguments.name
         file = try arguments.json.map { path in
-            if !FileManager.default.fileExists(atPath: path) {
-                _ = FileManager.default.createFile(atPath: path, contents: nil)
-            }
-            guard let file = FileHandle(forWritingAtPath: path) else {
+            guard let file = TextOutput(appendingTo: path) else {
                 throw ValidationError("--json: \(path) cannot be written")
             }
-            try file.seekToEnd()
             return file
         }
     }
@@ -33,7 +29,7 @@ final class Observers: RunObserver {
         head.options = Redaction.arguments(Array(CommandLine.arguments.dropFirst()))
         head.commit = SourceCommit.ofThisProgram()
         if let pid = head.broker.pid { head.broker.describe(process: pid) }
-        head.startedAt = ISO8601DateFormatter().string(from: Date())
+        head.startedAt = Date().ISO8601Format()
         write(.head(head))
     }
 
@@ -58,7 +54,7 @@ final class Observers: RunObserver {
 
     private func write(_ line: RunLine) {
         guard let file, let text = try? line.text() else { return }
-        try? file.write(contentsOf: Data(text.utf8))
+        file.write(text)
     }
 
     /// Exits with status 1 if the most recent run was faulty.
@@ -115,7 +111,7 @@ struct TerminalLines {
             ("SUBACK", outcome.suback),
         ] where times.count > 0 {
             line(
-                name.padding(toLength: 14, withPad: " ", startingAt: 0)
+                name.fitted(to: 14)
                     + Self.curve(times.curve) + "  of \(times.count)")
         }
         if let cpu = end.cpuPerMessage {
@@ -158,7 +154,7 @@ struct TerminalLines {
     }
 
     private static func owner(_ owner: OwnerBytes, _ connections: Int) -> String {
-        var text = "  " + owner.owner.padding(toLength: 34, withPad: " ", startingAt: 0)
+        var text = "  " + owner.owner.fitted(to: 34)
         text += number(Double(owner.bytes) / 1024, 0, 10) + " KiB more"
         if connections > 0 {
             text += ", " + number(Double(owner.bytes) / Double(connections), 0, 0) + " each"
@@ -190,11 +186,11 @@ struct TerminalLines {
     }
 
     private static func number(_ value: Double, _ parts: Int, _ width: Int) -> String {
-        let text = String(format: "%.\(parts)f", value)
+        let text = String(value, decimals: parts)
         return String(repeating: " ", count: max(0, width - text.count)) + text
     }
 
     private func line(_ text: String) {
-        FileHandle.standardOutput.write(Data((text + "\n").utf8))
+        TextOutput.standardOutput.write(text + "\n")
     }
 }

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import PerfReport
 
 /// Generates one HTML page from the runs in the given files.
@@ -30,10 +30,10 @@ struct ReportCommand: ParsableCommand {
 /// Writes a report page to a file.
 enum PageFile {
     static func write(_ runs: [RunRecord], title: String?, to path: String) throws {
-        let now = ISO8601DateFormatter().string(from: Date())
+        let now = Date().ISO8601Format()
         let html = ReportPage(runs: runs, title: title ?? "", writtenAt: now).html()
         if path == "-" {
-            FileHandle.standardOutput.write(Data(html.utf8))
+            TextOutput.standardOutput.write(html)
         } else {
             try Data(html.utf8).write(to: URL(fileURLWithPath: path))
         }

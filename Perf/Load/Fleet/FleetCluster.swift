@@ -1,5 +1,7 @@
 import Base
-import Foundation
+import FoundationEssentials
+import Glibc
+import JSONCoding
 import PerfReport
 
 /// The processes of a fleet run, and what its nodes report. The processes end with this object.
@@ -115,35 +117,35 @@ final class FleetCluster {
     /// The running nodes that the cluster does not list as alive. Nil if no store node responds.
     var dead: [String]? {
         guard let listed = list("nodes") else { return nil }
-        let alive = listed.filter { $0["state"] as? String != "down" }.map { $0["name"] as? String }
+        let alive = listed.filter { $0["state"]?.text != "down" }.map { $0["name"]?.text }
         return nodes.map(\.name).filter { !alive.contains($0) }
     }
 
     /// The nodes with a replica of each range of sessions, routes and retained messages.
     var replicas: [String: [Int]]? {
         list("ranges")?.reduce(into: [:]) { replicas, range in
-            guard let id = range["id"] as? String, range["store"] as? String != "system",
-                let voters = range["voters"] as? [Int], let learners = range["learners"] as? [Int]
+            guard let id = range["id"]?.text, range["store"]?.text != "system",
+                let voters = range["voters"]?.list, let learners = range["learners"]?.list
             else { return }
-            replicas[id] = (voters + learners).sorted()
+            replicas[id] = (voters + learners).compactMap(\.integer).sorted()
         }
     }
 
-    private func list(_ name: String) -> [[String: Any]]? {
+    private func list(_ name: String) -> [JSONValue]? {
         for node in nodes where node.role == .store {
             let body = admin(node)?.body("/api/v1/cluster/\(name)") ?? ""
-            if let list = Self.object(Data(body.utf8))[name] as? [[String: Any]] { return list }
+            if let list = Self.object(Data(body.utf8))[name]?.list { return list }
         }
         return nil
     }
 
     private func admin(_ node: Member) -> AdminProbe? {
         let file = FileManager.default.contents(atPath: "\(directory.path)/\(node.name).json")
-        let listeners = Self.object(file ?? Data())["listeners"] as? [String: String]
-        return listeners?["http"].flatMap { AdminProbe($0) }
+        let listeners = Self.object(file ?? Data())["listeners"]
+        return listeners?["http"]?.text.flatMap { AdminProbe($0) }
     }
 
-    private static func object(_ data: Data) -> [String: Any] {
-        (try? JSONSerialization.jsonObject(with: data)) as? [String: Any] ?? [:]
+    private static func object(_ data: Data) -> JSONValue {
+        (try? JSONReader.decode(Array(data))) ?? [:]
     }
 }

@@ -1,5 +1,6 @@
 import Base
-import Foundation
+import FoundationEssentials
+import Glibc
 
 /// What `apus-perf fleet` starts and does. The generator processes read it from a file.
 package struct FleetPlan: Codable, Sendable {

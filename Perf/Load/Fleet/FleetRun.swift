@@ -1,5 +1,6 @@
 import Base
-import Foundation
+import FoundationEssentials
+import Glibc
 import PerfReport
 
 /// One run of `apus-perf fleet`.
@@ -158,7 +159,7 @@ package final class FleetRun {
         if seconds == nil { throw ScenarioError("'\(name)' did not finish within --timeout") }
     }
 
-    private static func text(_ value: Double) -> String { String(format: "%.1f", value) }
+    private static func text(_ value: Double) -> String { String(value, decimals: 1) }
 
     private func check(_ replicas: [String: [Int]]?, killed: Int) -> Bool {
         say(

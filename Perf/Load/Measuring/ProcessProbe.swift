@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import Glibc
 
 /// Reads the resource usage of processes by PID: those of the broker, or the generator itself.

@@ -1,4 +1,5 @@
-import Foundation
+import Glibc
+import PerfReport
 
 /// Counts the system calls of processes with `perf stat`, if the host allows it.
 ///
@@ -12,19 +13,21 @@ package enum SystemCallProbe {
 
     /// Counts for one second.
     package static func count(_ pids: [Int32]) -> Outcome {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = [
+        let words = [
             "perf", "stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "-p",
             pids.map(String.init).joined(separator: ","), "sleep", "1",
         ]
-        let output = Pipe()
-        process.standardError = output
-        process.standardOutput = FileHandle.nullDevice
-        guard (try? process.run()) != nil else { return .unavailable("perf cannot be started") }
-        let bytes = output.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return parse(String(decoding: bytes, as: UTF8.self))
+        guard let output = tmpfile() else { return .unavailable("cannot create a temporary file") }
+        defer { fclose(output) }
+        do {
+            let process = try SpawnedProcess(words, output: fileno(output))
+            _ = process.waitForExit(withinMilliseconds: 30_000)
+        } catch {
+            return .unavailable(error.description)
+        }
+        var bytes = [UInt8](repeating: 0, count: 65_536)
+        let count = pread(fileno(output), &bytes, bytes.count, 0)
+        return parse(String(decoding: bytes.prefix(max(count, 0)), as: UTF8.self))
     }
 
     /// Parses a line such as `120,,raw_syscalls:sys_enter,...`, or else returns perf's error

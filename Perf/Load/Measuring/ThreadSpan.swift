@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// Measures the CPU time of each thread of this process over an interval.
 ///

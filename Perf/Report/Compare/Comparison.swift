@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import Glibc
 import Synchronization
 
@@ -30,7 +30,7 @@ package struct Comparison: Sendable {
 
         package init(
             rounds: Int = 5, order: Order = .mirrored, keepsBrokers: Bool = false,
-            directory: String = NSTemporaryDirectory()
+            directory: String = FileManager.default.temporaryDirectory.path
         ) {
             self.rounds = rounds
             self.order = order

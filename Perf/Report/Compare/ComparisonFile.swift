@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// The brokers of a comparison, read from a small JSON file (`Perf/Examples/compare.json`).
 package struct ComparisonFile: Sendable, Equatable {

@@ -1,4 +1,5 @@
-import Foundation
+import FoundationEssentials
+import Glibc
 
 /// A broker that `compare` can configure and start without a comparison file.
 ///

@@ -1,4 +1,5 @@
-import Foundation
+import Base
+import FoundationEssentials
 import Glibc
 import Synchronization
 
@@ -19,7 +20,7 @@ package final class SignalGuard: Sendable {
     private let saved: [Int32: sigaction]
     private let writeEnd: Int32
     /// Signalled when the thread exits.
-    private let finished = DispatchSemaphore(value: 0)
+    private let finished = Latch()
 
     /// Returns nil if another guard is active or no file descriptor is available.
     package init?(_ signals: [Int32], _ action: @escaping @Sendable (Int32) -> Void) {
@@ -48,7 +49,7 @@ package final class SignalGuard: Sendable {
         self.saved = saved
         let readEnd = ends[0]
         let finished = finished
-        Thread.detachNewThread {
+        let hasStarted = DetachedThread.start(name: "signals") {
             var byte: UInt8 = 0
             while true {
                 let count = read(readEnd, &byte, 1)
@@ -57,7 +58,13 @@ package final class SignalGuard: Sendable {
                 action(Int32(byte))
             }
             close(readEnd)
-            finished.signal()
+            finished.open()
+        }
+        guard hasStarted else {
+            finished.open()
+            cancel()
+            close(readEnd)
+            return nil
         }
     }
 

@@ -1,4 +1,5 @@
-import Foundation
+import Base
+import FoundationEssentials
 import Glibc
 
 /// A running broker of a comparison: its address, its processes and its directory.
@@ -191,15 +192,18 @@ package final class StartedBroker: Sendable {
     }
 
     private static func log(in directory: String) -> String {
-        guard let file = FileHandle(forReadingAtPath: "\(directory)/\(logName)") else { return "" }
-        let size = (try? file.seekToEnd()) ?? 0
-        try? file.seek(toOffset: size > UInt64(logBytesShown) ? size - UInt64(logBytesShown) : 0)
-        let bytes = (try? file.readToEnd()) ?? nil
-        return String(decoding: bytes ?? Data(), as: UTF8.self)
+        do {
+            let file = try OpenFile("\(directory)/\(logName)", for: .reading)
+            let size = try file.size()
+            let count = min(size, logBytesShown)
+            return String(decoding: try file.read(count, at: size - count), as: UTF8.self)
+        } catch {
+            return ""
+        }
     }
 
     private static func said(in directory: String) -> String {
-        let text = log(in: directory).trimmingCharacters(in: .whitespacesAndNewlines)
+        let text = log(in: directory).withoutOuterSpace
         return text.isEmpty ? "" : "; its output:\n\(text)"
     }
 }

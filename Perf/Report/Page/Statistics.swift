@@ -1,4 +1,5 @@
-import Foundation
+import FoundationEssentials
+import Glibc
 
 /// The few statistics that reports and comparisons need.
 package enum Statistics {

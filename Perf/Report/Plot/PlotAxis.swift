@@ -1,4 +1,5 @@
-import Foundation
+import FoundationEssentials
+import Glibc
 
 /// One axis of a plot: which values it spans and where its ticks are.
 struct PlotAxis: Sendable {

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import Glibc
 
 /// Describes the host of a run: the properties that affect results independently of the broker.
@@ -92,9 +92,9 @@ extension MachineDescription {
         guard let text = try? String(contentsOfFile: path, encoding: .utf8) else { return nil }
         for line in text.split(separator: "\n") {
             guard let colon = line.firstIndex(of: ":"),
-                line[..<colon].trimmingCharacters(in: .whitespaces) == name
+                line[..<colon].withoutOuterSpace == name
             else { continue }
-            let value = line[line.index(after: colon)...].trimmingCharacters(in: .whitespaces)
+            let value = line[line.index(after: colon)...].withoutOuterSpace
             return value.isEmpty ? nil : value
         }
         return nil

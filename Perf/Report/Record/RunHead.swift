@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// The setup of a run: everything needed to repeat it and to decide whether two runs are
 /// comparable.

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 
 /// One line of a run file. The JSON field `line` gives its kind.
 package enum RunLine: Sendable, Equatable {

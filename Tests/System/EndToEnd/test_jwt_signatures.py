@@ -94,8 +94,7 @@ class PEMKeyTests(harness.ClusterTest):
 
     def test_stored_will_has_the_released_fingerprint_of_its_key(self):
         for algorithm, key in ONE_OF_EACH.items():
-            self.connect(self.node, algorithm, password=token(key, algorithm), will=("gone", "x"), clean=False,
-                         properties={"session_expiry": 60})
+            self.connect(self.node, algorithm, password=token(key, algorithm), will=("gone", "x"), clean=False)
             fingerprint = hashlib.sha256(pem(key).rstrip()).digest()[:8]
             stored = (file.read_bytes() for file in self.node.data.rglob("*") if file.is_file())
             self.assertTrue(any(fingerprint in content for content in stored), algorithm)
