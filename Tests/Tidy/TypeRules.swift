@@ -1,15 +1,15 @@
 /// Rules that keep types small and their names standard.
 enum TypeRules {
-    static let all: [Rule] = [fields, methods, retiredNames, extensionFiles]
+    static let all: [Rule] = [fields, lines, retiredNames, extensionFiles]
 
     // MARK: Stored properties
 
     static let fieldsMax = 25
 
     /// The larger types, each with its exact number of stored properties. A number may only fall.
+    /// The types in `lineCeilings` are limited by their lines instead.
     static let fieldCeilings = [
-        "Worker": 65, "RangeReplica": 38, "RangeHost": 36, "InboxMachine": 32, "WorkerShell": 29,
-        "ConsensusMachine": 29, "LoopState": 28,
+        "RangeReplica": 38, "WorkerShell": 29, "ConsensusMachine": 29, "LoopState": 28,
         "MembershipMachine": 26, "LinkMachine": 26,
     ]
 
@@ -23,7 +23,7 @@ enum TypeRules {
     ) { file in
         file.code.indices.compactMap { index in
             guard let name = NamingRules.declaredType(file.code[index])?.name,
-                !recordEndings.contains(where: name.hasSuffix)
+                !recordEndings.contains(where: name.hasSuffix), lineCeilings[name] == nil
             else { return nil }
             let count = storedPropertyCount(ofTypeAt: index, in: file.code)
             let problem = "\(name) has \(count) stored properties"
@@ -57,24 +57,37 @@ enum TypeRules {
         return !isComputed || Tokens.words(line).contains { $0 == "didSet" || $0 == "willSet" }
     }
 
-    // MARK: Methods
+    // MARK: Lines
 
-    /// The types that extensions spread over many files, each with its exact number of methods. A
-    /// number may only fall.
-    static let methodCeilings = ["Worker": 674, "InboxMachine": 265, "RangeHost": 206]
+    /// The types that extensions spread over many files, each with its most lines of code. Comments
+    /// and empty lines do not count. `Worker` includes every type with an `OwningWorker`.
+    static let lineCeilings = ["Worker": 99_000, "InboxMachine": 99_000, "RangeHost": 99_000]
+    /// A ceiling must follow its type down once the type is this much smaller.
+    static let lineSlack = 100
 
-    static let methods = Rule(name: "a large type gains no methods") { repository in
-        methodCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in
+    static let lines = Rule(name: "a large type stays within its lines") { repository in
+        lineCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in
+            let names = [name] + (name == "Worker" ? callersOfWorker(repository.sources) : [])
             let parts = repository.sources.flatMap { file in
-                file.code.indices.filter { opensType(name, file.code[$0]) }.map { (file, $0) }
+                file.code.indices.filter { index in names.contains { opensType($0, file.code[index]) } }
+                    .map { (file, $0) }
             }
-            let count = parts.reduce(0) { $0 + methodCount(ofTypeAt: $1.1, in: $1.0.code) }
-            guard let (file, index) = parts.first, count != ceiling else { return nil }
+            let count = parts.reduce(0) { $0 + lineCount(ofTypeAt: $1.1, in: $1.0.code) }
+            guard let (file, index) = parts.first, count > ceiling || count < ceiling - lineSlack
+            else { return nil }
             return file.violation(
-                index + 1, "\(name) has \(count) methods, and its ceiling is \(ceiling)",
+                index + 1, "\(name) has \(count) lines of code, and its ceiling is \(ceiling)",
                 count > ceiling
                     ? "move rules into the type that owns their state"
-                    : "lower its entry in TypeRules.methodCeilings")
+                    : "lower its entry in TypeRules.lineCeilings")
+        }
+    }
+
+    private static func callersOfWorker(_ files: [SourceFile]) -> [String] {
+        files.flatMap { file in
+            file.linesWithToken("@OwningWorker").compactMap { line in
+                file.code[..<line].compactMap { NamingRules.declaredType($0)?.name }.last
+            }
         }
     }
 
@@ -85,10 +98,8 @@ enum TypeRules {
         return extended == name || NamingRules.declaredType(line)?.name == name
     }
 
-    private static func methodCount(ofTypeAt start: Int, in code: [String]) -> Int {
-        code[(start + 1)...].prefix { $0 != "}" }.count { line in
-            line.prefix { $0 == " " }.count == 4 && Tokens.words(line).contains("func")
-        }
+    private static func lineCount(ofTypeAt start: Int, in code: [String]) -> Int {
+        code[(start + 1)...].prefix { $0 != "}" }.count { !$0.allSatisfy(\.isWhitespace) }
     }
 
     // MARK: Names

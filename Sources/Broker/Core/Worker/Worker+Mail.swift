@@ -85,8 +85,8 @@ extension Worker {
         case .deliveryDeferred: receiveDeliveryDeferred(body, from: sender)
         case .deliveryFinished: receiveDeliveryFinished(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
-        case .rebalance: admin.receiveRebalance(body, from: sender)
-        case .flapping: admin.receiveFlapReport(body)
+        case .rebalance: rebalancer.receiveRebalance(body, from: sender)
+        case .flapping: flapping.receiveFlapReport(body)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
             .nodeAlive,

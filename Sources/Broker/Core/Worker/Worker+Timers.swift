@@ -58,8 +58,8 @@ extension Worker {
             withSession(SessionRef(token: due.token)) { loginExpiryTimerFired($0) }
         case .overload: overloadTimerFired()
         case .retry: retryAll()
-        case .rebalance: admin.rebalanceTimerFired()
-        case .shed: admin.shedTimerFired()
+        case .rebalance: rebalancer.rebalanceTimerFired()
+        case .shed: rebalancer.shedTimerFired()
         case .heldAcknowledgements: heldAcknowledgementsTimerFired()
         case .groupCredit:
             if groupMembers.timerFired(timers) { regrantGroups(isTimer: true) }

@@ -22,8 +22,8 @@ import Retain
 /// The components below own the state, and the extensions of `Worker` carry the control flow
 /// between them. A component never calls the worker; it returns a value that the worker acts on.
 /// A closure passed to a component must not use that component. Release builds do not check
-/// exclusive access, so only debug builds catch a violation. Only `AdminHandler` and `Tracer`
-/// call back. New state belongs in a component.
+/// exclusive access, so only debug builds catch a violation. Only `Tracer` and the features with an
+/// `OwningWorker` call back. New state belongs in a component.
 ///
 /// Confined to one loop, or to the simulator. Bounded by `WorkerLimits`, by the tenants' settings
 /// and by the limits of its components.
@@ -66,6 +66,9 @@ package final class Worker {
     let admin = AdminHandler()
 
     // Connections.
+    var connecting = ConnectQueue()
+    let flapping = FlapDetector()
+    let rebalancer = Rebalancer()
     var largePackets: LargePacketGate
     var packetOrder = PacketOrder()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
@@ -84,6 +87,8 @@ package final class Worker {
     var aliasTopic = ByteWriter(capacity: 256)
 
     // Subscriptions and routing.
+    /// The filters that are being changed, and the connections whose next packet changes more.
+    var subscribing = TenantWindows<SubscriptionWork>(limit: WorkerLimits.subscribingFiltersMax)
     var filters: FilterTable
     /// Counts the unsubscriptions of live clean sessions, so that a receiver list can be validated.
     var unsubscriptions: UInt64 = 0
@@ -120,6 +125,10 @@ package final class Worker {
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues = OutboxDispatchQueues(keptMax: WorkerLimits.outboxQueuesMax)
     var wills: WillDispatch
+
+    // Sinks and sources.
+    var sinkPushes = ConnectorPushes()
+    var failedBatches = FailedBatches()
 
     // Shared groups.
     var groupOrder: GroupOrder
@@ -160,7 +169,9 @@ package final class Worker {
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
         wills = WillDispatch(startedAt: parts.wallTime)
-        admin.attach(to: self)
+        admin.worker = self
+        flapping.worker = self
+        rebalancer.worker = self
         client.splitter = self
         startBalancer()
     }
@@ -232,7 +243,7 @@ package final class Worker {
         flushAcknowledgements()
         if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
-        if !admin.pushes.isEmpty { admin.pushes.flush(to: port) }
+        if !sinkPushes.isEmpty { sinkPushes.flush(to: port) }
         if events.hasOverflows { reportOverflows() }
         if cleanBackpressure.hasOverflowed { endSlowConsumers() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
@@ -256,10 +267,10 @@ package final class Worker {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
-            input.subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
+            subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
             min(
                 fanOuts.stored.windows.nextDeadline(now: now),
-                input.connecting.nextDeadline(now: now)),
+                connecting.nextDeadline(now: now)),
             min(departures.nextDeadline, host.nextDeadline(now: now, wallTime: wallTime)))
     }
 

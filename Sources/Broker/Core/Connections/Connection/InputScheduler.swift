@@ -28,9 +28,6 @@ package struct InputScheduler {
     private var waitingForTurn: [SessionRef] = []
     private var waitingForRoutes: [SessionRef] = []
     var mail: MailBackpressure
-    /// The filters that are being changed, and the connections whose next packet changes more.
-    var subscribing = TenantWindows<SubscriptionWork>(limit: WorkerLimits.subscribingFiltersMax)
-    var connecting = ConnectQueue()
 
     init(turnDeliveries: Int, node: NodeID) {
         mail = MailBackpressure(node: node)

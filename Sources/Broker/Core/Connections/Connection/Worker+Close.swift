@@ -33,7 +33,7 @@ extension Worker {
             event
         }
         raiseDisconnected(session, event, because: cause)
-        admin.countDisconnect(session, event)
+        flapping.countDisconnect(session, event)
         leave(session)
         output.settle(session)
         output.tracer?.closing(session, event, cause)
@@ -137,7 +137,7 @@ extension Worker {
                     : .channel(.channelError(cause: cause.text))
             }
         raiseDisconnected(session, event)
-        admin.countDisconnect(session, event)
+        flapping.countDisconnect(session, event)
         output.tracer?.closing(session, event, nil)
         func reportRefusal(_ cause: EventCause) {
             report(event.kind, session, because: cause) { event }

@@ -118,7 +118,7 @@ extension Worker {
     /// Continues a CONNECT after the access rules have allowed the client to connect.
     func admitted(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
-        if overload.limits.redirectAbovePercent > 0, admin.redirects(packet, session) { return }
+        if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) { return }
         if let resource = tenants.takeConnection(session, now: now) {
             refuseConnect(
                 session,
@@ -127,21 +127,21 @@ extension Worker {
             return
         }
         agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
-        if input.connecting.isOpen(session.pointee.tenant) { return claim(session) }
-        guard !input.connecting.isFull else {
+        if connecting.isOpen(session.pointee.tenant) { return claim(session) }
+        guard !connecting.isFull else {
             return rejectAtAdmission(.serverBusy, .connectStorm, session)
         }
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
         // Only a read shows that the client has given up.
         port.resumeInput(session.pointee.connection)
-        input.connecting.wait(session, now: now)
+        connecting.wait(session, now: now)
     }
 
     /// How long a listener should pause after a new connection, because the ranges are behind. A
     /// single node needs no pause: it has no links, and its ranges run on the loops that accept.
     package var acceptPause: Duration {
-        host.isClustered ? input.connecting.acceptPause(now: now) : .zero
+        host.isClustered ? connecting.acceptPause(now: now) : .zero
     }
 
     /// Continues the CONNECTs that have waited for their tenant's window.
@@ -150,7 +150,7 @@ extension Worker {
     /// otherwise start just before its timeout, and none would finish.
     func resumeConnects() {
         for _ in 0..<WorkerLimits.connectingMax {
-            guard let ref = input.connecting.next(now: now) else { return }
+            guard let ref = connecting.next(now: now) else { return }
             guard let session = find(ref) else { continue }
             let waited = coldState(session).handshake.nanosecondsSinceRead(at: now)
             let deadline = timers.deadline(of: session.pointee.timer) ?? .distantFuture
@@ -235,12 +235,12 @@ extension Worker {
         // A takeover waits for another connection, which says nothing about the load of the range.
         let isTakeover = session.pointee.cold?.handshake.isTakeover == true
         var charge =
-            isTakeover ? WindowCharge.none : input.connecting.charge(session.pointee.tenant)
+            isTakeover ? WindowCharge.none : connecting.charge(session.pointee.tenant)
         let isSent = sendQuery(
             .inbox, InboxKeys.routingKey(name), .claim(session.ref, name, charge),
             query.encoded)
         if !isSent {
-            input.connecting.release(&charge)
+            connecting.release(&charge)
             refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "claim refused")))

@@ -20,8 +20,8 @@ extension Worker {
     @inline(never)
     func delaysSubscriptionChange(_ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
-        if session.pointee.phase == .live, !input.subscribing.hasRoom(tenant), beginYield(session) {
-            input.subscribing.wait(.packet(session.ref), of: tenant, now: now)
+        if session.pointee.phase == .live, !subscribing.hasRoom(tenant), beginYield(session) {
+            subscribing.wait(.packet(session.ref), of: tenant, now: now)
             return true
         }
         guard hasUnroutedPublishes(session.pointee.publisherHash), beginYield(session) else {
@@ -34,9 +34,9 @@ extension Worker {
     /// Resumes the connections that no longer need to wait. Called at the end of each turn.
     func reviewInputGates() {
         if packetOrder.hasWaiting { resumeOrderedInput() }
-        if input.connecting.hasWaiters { resumeConnects() }
+        if connecting.hasWaiters { resumeConnects() }
         var left = WorkerLimits.windowResumedPerTurn
-        while input.subscribing.hasWaiters, left > 0, let next = input.subscribing.next(now: now) {
+        while subscribing.hasWaiters, left > 0, let next = subscribing.next(now: now) {
             switch next {
             case .packet(let ref):
                 left -= 1

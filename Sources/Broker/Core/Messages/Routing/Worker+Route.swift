@@ -126,7 +126,7 @@ extension Worker {
             finish(origin, .refused(.implementationSpecificError))
             return true
         }
-        guard departures.isCancelled(origin) || admin.failedBatches.contains(origin) else {
+        guard departures.isCancelled(origin) || failedBatches.contains(origin) else {
             return false
         }
         refuseUnrouted(message, origin, .storeError)

@@ -18,7 +18,7 @@ extension AdminHandler {
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
         health.obstacles = worker.obstacles
         health.isDiskFull = worker.nodeLoad.isDiskFull
-        health.isShedding = isShedding
+        health.isShedding = worker.rebalancer.isShedding
         health.view = worker.host.clusterView
         return health
     }

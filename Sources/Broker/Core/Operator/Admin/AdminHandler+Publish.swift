@@ -6,7 +6,7 @@ import Policy
 /// Messages that are published through the HTTP API.
 extension AdminHandler {
     func publish(_ publish: AdminPublish, _ ticket: UInt64) {
-        guard failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
+        guard worker.failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
         guard let tenant = admit(publish, ticket) else { return }
         withMessage(publish.message, tenant) { message in
             worker.publish(&message, .admin(ticket))
@@ -17,7 +17,7 @@ extension AdminHandler {
     func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
         func refuse(_ failure: AdminFailure) -> TenantSlot? {
             if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
-                failedBatches.insert(ticket)
+                worker.failedBatches.insert(ticket)
             }
             respond(ticket, .refused(failure))
             return nil
@@ -60,7 +60,7 @@ extension AdminHandler {
     }
 
     func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
-        if outcome.isRepeatedByClient { failedBatches.insert(ticket) }
+        if outcome.isRepeatedByClient { worker.failedBatches.insert(ticket) }
         switch outcome {
         case .success: respond(ticket, .published(.delivered))
         case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))

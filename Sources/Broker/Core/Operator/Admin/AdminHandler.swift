@@ -14,20 +14,9 @@ import Retain
 /// Owned by the worker, and confined to its loop. It is not on the message path, so it is a class
 /// that may call the worker. `AdminGateway` bounds the requests of this node.
 final class AdminHandler {
-    private var owner: Unmanaged<Worker>?
+    @OwningWorker var worker: Worker
     var remoteRequests = RemoteRequestTable()
     var forwarded = ForwardedRequestTable()
-    var pushes = ConnectorPushes()
-    var failedBatches = FailedBatches()
-    var rebalance = RebalanceParts()
-    var flaps = FlapCounter()
-
-    var worker: Worker {
-        guard let owner else { invariantFailed("the admin handler has no worker") }
-        return owner.takeUnretainedValue()
-    }
-
-    func attach(to worker: Worker) { owner = .passUnretained(worker) }
 
     /// Handles a request envelope from a thread outside the loops. An empty one only wakes the loop
     /// for a turn.
@@ -82,7 +71,7 @@ final class AdminHandler {
         case .data(let request): carryOut(request, ticket)
         case .diagnostic(let request): carryOut(request, ticket)
         case .backup(let request): carryOut(request, ticket)
-        case .rebalance(let request): carryOut(request, ticket)
+        case .rebalance(let request): worker.rebalancer.carryOut(request, ticket)
         case .connector(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
@@ -131,7 +120,6 @@ final class AdminHandler {
         if completion.status != .done, case .route(let change) = task.step {
             worker.retryIntentsLater(change.intents)
         }
-        if completion.status != .done, case .flappingBan = task.step { return }
         switch completion.status {
         case .done: break
         case .unavailable: return respond(task.ticket, .refused(.unavailable))
@@ -142,7 +130,6 @@ final class AdminHandler {
         case .retainedList(let position, let isWildcard):
             respond(ticket, Self.retainedPage(position, isWildcard: isWildcard, result))
         case .configuration: configurationChanged(ticket, result)
-        case .flappingBan(let report): flappingBanProposed(report, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
         case .storedSessions: storedListed(ticket, result)

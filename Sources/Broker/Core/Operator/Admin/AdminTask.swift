@@ -6,8 +6,6 @@ import Retain
 enum AdminStep {
     case retainedList(RetainPosition, isWildcard: Bool)
     case configuration
-    /// No request waits for it, so its ticket is not used.
-    case flappingBan(FlapReport)
     case retainedShow
     case retainedClear
     case storedSessions

@@ -36,12 +36,12 @@ extension Worker {
                 for: session.pointee.tenant, in: tenants, now: now)
         }
         cold.handshake.queueLimits = command.limits
-        var charge = input.connecting.charge(session.pointee.tenant)
+        var charge = connecting.charge(session.pointee.tenant)
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .attach(session.ref, charge)
         ) { InboxCommand.attach(command).encode(into: &$0) }
         guard accepted else {
-            input.connecting.release(&charge)
+            connecting.release(&charge)
             refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "attach refused")))

@@ -71,7 +71,7 @@ extension Worker {
     ) {
         if ConnectorTicket.matches(message.connectionToken) {
             return message.forEach { entry in
-                admin.pushes.add(entry.sequence, entry.record, for: message.connectionToken)
+                sinkPushes.add(entry.sequence, entry.record, for: message.connectionToken)
                 return true
             }
         }

@@ -47,10 +47,10 @@ extension Worker {
     func removeRoute(_ vacated: FilterTable.Vacated) -> Bool {
         let tenant = TenantSlot(Int32(vacated.tenant))
         let route = transientRoute(tenants.name(of: tenant), vacated.filter, vacated.token)
-        var charge = input.subscribing.charge(1, to: tenant)
+        var charge = subscribing.charge(1, to: tenant)
         let accepted = changeRoute(route, .routeRemoval(vacated, charge)) { $0.remove(route) }
         if !accepted {
-            input.subscribing.release(&charge)
+            subscribing.release(&charge)
             removeRouteLater(vacated)
         }
         return accepted

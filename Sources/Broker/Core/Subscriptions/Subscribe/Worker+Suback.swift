@@ -8,7 +8,7 @@ extension Worker {
     func arrived(_ task: SubscribeTask) {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
-        input.subscribing.release(&task.charge)
+        subscribing.release(&task.charge)
         removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {

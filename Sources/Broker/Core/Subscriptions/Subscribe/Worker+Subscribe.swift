@@ -47,7 +47,7 @@ extension Worker {
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)
-        task.charge = input.subscribing.charge(task.entries.count, to: session.pointee.tenant)
+        task.charge = subscribing.charge(task.entries.count, to: session.pointee.tenant)
         if session.pointee.windows.isStored {
             subscribeStored(task, session)
         } else {

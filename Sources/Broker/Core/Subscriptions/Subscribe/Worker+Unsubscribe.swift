@@ -110,10 +110,10 @@ extension Worker {
             return
         }
         // The route of a group's member attracts messages until it is removed.
-        if vacated.isMember || input.subscribing.hasRoom(session.pointee.tenant) {
+        if vacated.isMember || subscribing.hasRoom(session.pointee.tenant) {
             removeRoute(vacated)
         } else {
-            input.subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
+            subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
         }
     }
 
@@ -125,7 +125,7 @@ extension Worker {
             respond(task, session)
             return
         }
-        task.charge = input.subscribing.charge(valid.count, to: session.pointee.tenant)
+        task.charge = subscribing.charge(valid.count, to: session.pointee.tenant)
         removeSubscriptions(task, valid, session)
     }
 

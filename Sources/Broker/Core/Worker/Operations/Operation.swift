@@ -2,6 +2,7 @@ import Base
 import Dist
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 import RangeModel
 
@@ -72,6 +73,7 @@ enum Operation {
     case sessionSubscriptions(SessionRef, skip: Int)
     /// Part of an admin request.
     case admin(AdminTask)
+    case flappingBan(FlapReport)
     /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
 

@@ -81,10 +81,10 @@ extension Worker {
         let isDone = completion.status == .done
         switch operation {
         case .claim(let ref, let name, var charge):
-            input.connecting.release(&charge)
+            connecting.release(&charge)
             handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref, var charge):
-            input.connecting.release(&charge)
+            connecting.release(&charge)
             withSession(ref) { session in
                 guard isDone, let attached = AttachResult.decode(result.array) else {
                     return attachFailed(completion, InboxResult.status(of: result.array), session)
@@ -121,6 +121,8 @@ extension Worker {
         case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
+        case .flappingBan(let report):
+            if completion.status == .done { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .departure(let task): departed(task, isDone: isDone)
@@ -134,7 +136,7 @@ extension Worker {
             if isDone { subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated, var charge):
-            input.subscribing.release(&charge)
+            subscribing.release(&charge)
             if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task):
             // A command that was proposed still reaches its range, so it needs no retry.

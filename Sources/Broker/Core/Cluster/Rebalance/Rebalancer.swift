@@ -3,46 +3,48 @@ import MQTT
 import NodeAPI
 import Policy
 
-/// The parts that a worker has in a rebalance. Only the first worker uses `member` and `divider`.
-struct RebalanceParts {
-    fileprivate var member = RebalanceMember()
-    fileprivate var divider = ShedDivider()
-    fileprivate var shedder = ClientShedder()
-    fileprivate var redirector = ConnectRedirector()
-    fileprivate var isTickArmed = false
-    fileprivate var isSliceArmed = false
+/// A worker's part in a rebalance. It carries the mail and the timers between the parts; see
+/// `RebalanceMessage`. Only the first worker uses `member` and `divider`.
+///
+/// Owned by the worker, and confined to its loop. It is not on the message path, so it may call the
+/// worker.
+final class Rebalancer {
+    @OwningWorker var worker: Worker
+    private var member = RebalanceMember()
+    private var divider = ShedDivider()
+    private var shedder = ClientShedder()
+    private var redirector = ConnectRedirector()
+    private var isTickArmed = false
+    private var isSliceArmed = false
     /// The number of Server References so far.
-    fileprivate var turn: UInt64 = 0
-}
+    private var turn: UInt64 = 0
 
-/// Carries the mail and the timers of a rebalance between its parts; see `RebalanceMessage`.
-extension AdminHandler {
     /// Whether load balancers must send no clients to this node. Only the first worker knows.
-    var isShedding: Bool { rebalance.member.isShedding(worker.address.node, now: worker.now) }
+    var isShedding: Bool { member.isShedding(worker.address.node, now: worker.now) }
 
     func carryOut(_ request: RebalanceRequest, _ ticket: UInt64) {
         guard worker.address.worker == WorkerIndex(0) else {
-            return respond(ticket, .refused(.malformed))
+            return worker.admin.respond(ticket, .refused(.malformed))
         }
         guard !worker.host.isClustered || worker.sendBuffer.versions.active >= .isolation else {
-            return respond(ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
+            return worker.admin.respond(ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
         }
         switch request {
         case .show: break
         case .merge(let run): merge(run)
         case .start(let options):
-            if let refusal = startRefusal { return respond(ticket, .refused(refusal)) }
-            rebalance.member.start(
+            if let refusal = startRefusal { return worker.admin.respond(ticket, .refused(refusal)) }
+            member.start(
                 options, by: worker.address.node, worker.epoch, now: worker.now,
                 wallTime: worker.wallTime)
             logRun()
             advanceRun()
         }
-        respond(ticket, rebalance.member.run.map { .bytes($0.encoded) } ?? .done)
+        worker.admin.respond(ticket, member.run.map { .bytes($0.encoded) } ?? .done)
     }
 
     private var startRefusal: AdminFailure? {
-        if rebalance.member.isRunning { return .moved }
+        if member.isRunning { return .moved }
         if worker.isDraining { return .stopped }
         guard worker.draining.service == .serving else { return .unavailable }
         let count = worker.host.nodeRegistry.nodes.values.count(where: \.acceptsClients)
@@ -54,18 +56,18 @@ extension AdminHandler {
         case nil: worker.metrics.damagedFrames &+= 1
         case .run(let run):
             merge(run)
-            if let own = rebalance.member.run, own.isNewer(than: run) {
+            if let own = member.run, own.isNewer(than: run) {
                 send(.run(own), to: sender.node)
             }
         case .nodeReport(let report):
-            rebalance.member.record(report, of: sender.node, now: worker.now)
+            member.record(report, of: sender.node, now: worker.now)
         case .order(let order):
-            rebalance.shedder.receive(order, worker.sessions)
+            shedder.receive(order, worker.sessions)
             shedSlice()
             send(.workerReport(shedReport), to: sender.node)
         case .workerReport(let report):
-            guard let sum = rebalance.divider.record(report, of: Int(sender.worker.rawValue)),
-                let run = rebalance.member.run, run.isRunning
+            guard let sum = divider.record(report, of: Int(sender.worker.rawValue)),
+                let run = member.run, run.isRunning
             else { return }
             send(.nodeReport(sum), to: run.coordinator)
         }
@@ -80,12 +82,12 @@ extension AdminHandler {
     // MARK: The run
 
     func rebalanceTimerFired() {
-        rebalance.isTickArmed = false
+        isTickArmed = false
         advanceRun()
     }
 
     private func advanceRun() {
-        let hasAdvanced = rebalance.member.advance(
+        let hasAdvanced = member.advance(
             as: worker.address.node, worker.epoch, worker.host.nodeRegistry, now: worker.now,
             wallTime: worker.wallTime)
         if hasAdvanced { spreadRun(toNodes: true) }
@@ -93,24 +95,24 @@ extension AdminHandler {
     }
 
     private func merge(_ run: RebalanceRun) {
-        let wasCoordinating = rebalance.member.isCoordinating
-        guard rebalance.member.merge(run, now: worker.now) else { return }
+        let wasCoordinating = member.isCoordinating
+        guard member.merge(run, now: worker.now) else { return }
         spreadRun(toNodes: wasCoordinating && !run.isRunning)
         armTick()
     }
 
     private func armTick() {
-        guard rebalance.member.isRunning, !rebalance.isTickArmed else { return }
-        rebalance.isTickArmed = true
+        guard member.isRunning, !isTickArmed else { return }
+        isTickArmed = true
         let time = worker.now + .milliseconds(RebalanceLimits.tickMilliseconds)
         _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.rebalance.rawValue)
     }
 
     /// Sends orders to this node's workers. The coordinator also sends the run to all nodes.
     private func spreadRun(toNodes: Bool) {
-        guard let run = rebalance.member.run else { return }
+        guard let run = member.run else { return }
         let own = worker.address.node
-        let orders = rebalance.divider.orders(for: own, in: run, workers: worker.host.workers)
+        let orders = divider.orders(for: own, in: run, workers: worker.host.workers)
         for (loop, order) in orders.enumerated() { send(.order(order), to: own, loop: loop) }
         guard toNodes else { return }
         for node in worker.host.nodeRegistry.alive where node != own { send(.run(run), to: node) }
@@ -118,7 +120,7 @@ extension AdminHandler {
     }
 
     private func logRun() {
-        guard let run = rebalance.member.run else { return }
+        guard let run = member.run else { return }
         let event = ClusterEvent.rebalance(
             state: run.isRunning ? "started" : "\(run.phase)", disconnected: run.disconnected,
             atRisk: run.atRisk, detail: run.detail)
@@ -128,7 +130,7 @@ extension AdminHandler {
     // MARK: This worker's clients
 
     private var shedReport: ShedReport {
-        var report = rebalance.shedder.report
+        var report = shedder.report
         let limits = worker.limits
         report.clients = Int(worker.metrics.sessionsLive)
         report.capacity = min(
@@ -144,21 +146,21 @@ extension AdminHandler {
     }
 
     func shedTimerFired() {
-        rebalance.isSliceArmed = false
+        isSliceArmed = false
         shedSlice()
     }
 
     private func shedSlice() {
-        guard !rebalance.isSliceArmed else { return }
+        guard !isSliceArmed else { return }
         let worker = worker
-        let chosen = rebalance.shedder.advance(worker.sessions) { session in
+        let chosen = shedder.advance(worker.sessions) { session in
             MoveRank(session) {
                 worker.tenants.queuePolicy(session.pointee.tenant).isEssential(session)
             }
         }
         for ref in chosen { worker.withSession(ref, move) }
-        guard rebalance.shedder.hasWork else { return }
-        rebalance.isSliceArmed = true
+        guard shedder.hasWork else { return }
+        isSliceArmed = true
         let time = worker.now + .milliseconds(1)
         _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.shed.rawValue)
     }
@@ -168,7 +170,7 @@ extension AdminHandler {
         let turn = nextTurn()
         let reference =
             session.pointee.windows.version == .v5
-            ? rebalance.shedder.order.targets.reference(turn: turn) : nil
+            ? shedder.order.targets.reference(turn: turn) : nil
         let cause = EventCause("the cluster is rebalancing its connections")
         worker.disconnect(
             session, .useAnotherServer,
@@ -178,15 +180,15 @@ extension AdminHandler {
 
     /// Workers start at different turns, or all would send their first client to the same node.
     private func nextTurn() -> UInt64 {
-        rebalance.turn &+= 1
-        return rebalance.turn &+ worker.options.seed
+        turn &+= 1
+        return turn &+ worker.options.seed
     }
 
     /// Sends an authenticated MQTT 5 client to an emptier node. Returns false if it may stay.
     func redirects(_ packet: ConnectPacket, _ session: SessionHandle) -> Bool {
         guard packet.version == .v5, worker.host.isClustered else { return false }
         let turn = nextTurn()
-        let reference = rebalance.redirector.reference(
+        let reference = redirector.reference(
             worker.options, worker.host, percent: worker.limits.redirectAbovePercent, turn: turn,
             now: worker.now)
         let client =

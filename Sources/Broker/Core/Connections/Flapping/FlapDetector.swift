@@ -10,7 +10,13 @@ import Policy
 /// ```
 /// The client ID chooses the counting node, so it does not matter where the client connects. Counts
 /// are kept in memory, and may start again when a node that stores data joins or fails.
-extension AdminHandler {
+///
+/// Owned by the worker, and confined to its loop. It is not on the message path, so it may call the
+/// worker.
+final class FlapDetector {
+    @OwningWorker var worker: Worker
+    private var flaps = FlapCounter()
+
     /// Called when a connection ends.
     @inline(__always)
     func countDisconnect(_ session: SessionHandle, _ event: Event) {
@@ -62,14 +68,13 @@ extension AdminHandler {
             let growth = try? store.admit([change], isTenantKey: true)
         else { return }
         store.finish(growth)
-        let task = AdminTask(ticket: 0, step: .flappingBan(report))
-        _ = worker.propose(.system, NodeRegistryCommand.key, .admin(task)) {
+        _ = worker.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
             SystemMachine.encode([change], into: &$0)
         }
     }
 
     /// A ban that has failed is not retried: a client that keeps flapping causes the next one.
-    func flappingBanProposed(_ report: FlapReport, _ result: RawSpan) {
+    func banProposed(_ report: FlapReport, _ result: RawSpan) {
         var reader = ByteReader(result)
         guard case .applied? = try? StoredOutcome(result, &reader),
             worker.tenants.hasRoom(for: report.tenant),

@@ -6,13 +6,13 @@ import Policy
 /// ```
 ///   tenant, client ID, user, address (empty for a verified user): length u16 and text each
 /// ```
-package struct FlapReport {
-    package let tenant: TenantName
-    package let clientID: String
-    package let origin: BanOrigin
+struct FlapReport {
+    let tenant: TenantName
+    let clientID: String
+    let origin: BanOrigin
 
     /// Returns nil if the end of the connection does not count against the client.
-    package init?(_ client: ClientIdentity, endedBy event: DisconnectEvent, isIDBound: Bool) {
+    init?(_ client: ClientIdentity, endedBy event: DisconnectEvent, isIDBound: Bool) {
         switch event {
         case .byClient, .clientChannelError, .badPacket, .protocolViolation, .invalidTopic,
             .malformedTopic, .malformedTopicFilter:
@@ -32,20 +32,20 @@ package struct FlapReport {
         (tenant, clientID, self.origin) = (client.tenant, client.clientID, origin)
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter) {
         for text in [tenant.text, clientID, origin.user, origin.address] {
             writer.append(text: text)
         }
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
+    init(_ bytes: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(bytes)
         tenant = try reader.tenant(bytes)
         clientID = try reader.text(bytes)
         origin = BanOrigin(user: try reader.text(bytes), address: try reader.text(bytes))
     }
 
-    package func ban(_ settings: TenantSettings, at time: WallTime) -> StoredBan {
+    func ban(_ settings: TenantSettings, at time: WallTime) -> StoredBan {
         let user = String(origin.user.escapedForLog.unicodeScalars.prefix(40))
         var ban = StoredBan(
             tenant: tenant, target: .client(clientID),
@@ -59,5 +59,5 @@ package struct FlapReport {
 }
 
 extension DisconnectEvent {
-    package static var takenOver: DisconnectEvent { .kicked(kicker: "another connection") }
+    static var takenOver: DisconnectEvent { .kicked(kicker: "another connection") }
 }
