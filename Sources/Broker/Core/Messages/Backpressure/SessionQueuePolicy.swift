@@ -84,7 +84,7 @@ struct SessionQueuePolicy {
 
     // MARK: Isolation
 
-    var holds: Bool { tenant.pointee.settings.slowConsumerPolicy == .hold }
+    var whenFull: SlowConsumerPolicy { tenant.pointee.settings.slowConsumerPolicy }
     var isolates: Bool { tenant.pointee.settings.slowConsumerPolicy == .isolate }
     var hasEssentialSubscribers: Bool { !tenant.pointee.settings.essentialSubscribers.isEmpty }
 

@@ -35,24 +35,15 @@ extension Worker {
             !progress.waits && clock.readTime >= routeLease.expiresAt
             && sendBuffer.versions.active >= .isolation
         terms.holdsWhenFull =
-            tenants.queuePolicy(tenant).holds && progress.origin.canBeHeld(sessions)
+            FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard) && progress.origin.canBeHeld(sessions)
         return terms
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
-    func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ task: InsertTask) {
+    func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ receiver: FullQueueRule.Receiver, _ task: InsertTask) {
         let (publish, tenant) = (trackers[tracker], task.tenant)
-        // Never delay a client for its own queue: it may not consume while it waits for its
-        // acknowledgement.
-        if isDraining || publish.pointee.origin.isClient(clientID, in: sessions) { return }
         let policy = tenants.queuePolicy(tenant)
         let isForGroup = isolation.isEssential(task.returning, tenant, policy)
-        let treatment =
-            isForGroup ? .essential : isolation.treatment(of: clientID, tenant, policy, now: now)
-        if policy.isolates {
-            isolation.delayers.insert(SubscriberKey(tenant, clientID: clientID), now: now)
-        }
-        if treatment == .isolated { return }
         let salt = UInt64(tenant.index) | (isForGroup ? 1 << 32 : 0)
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: salt) }
         let delays =
@@ -64,7 +55,7 @@ extension Worker {
         publish.pointee.remaining += 1
         isolation.plans.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
         let waitsWhileFull =
-            (policy.holds || treatment == .essential) && publish.pointee.origin.canBeHeld(sessions)
+            FullQueueRule.holds(policy.whenFull, receiver) && publish.pointee.origin.canBeHeld(sessions)
         let deadline = policy.acknowledgementDeadline(from: now)
         storedBackpressure.delay(
             tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull, &timers,

@@ -7,16 +7,6 @@ import Policy
 /// A worker's state of the `isolate` policy. `Worker+Isolation` describes how its parts work
 /// together.
 struct SubscriberIsolation: ~Copyable {
-    /// How the queue of a persistent session or group treats a message that does not fit.
-    enum Treatment: CaseIterable {
-        case standard
-        /// The queue drops the message, and never delays its publisher.
-        case isolated
-        /// The queue is essential, or may be. An MQTT 3.x publisher waits even while the subscriber
-        /// is offline.
-        case essential
-    }
-
     var plans = DelayedPlans()
     var budgets = DelayBudgets()
     /// The subscribers that have recently delayed a publisher. They do not count as keeping up.
@@ -37,10 +27,11 @@ struct SubscriberIsolation: ~Copyable {
         return lastMiss.take()
     }
 
+    /// Returns `standard`, `isolated` or `essential`.
     func treatment(
         of clientID: some Collection<UInt8>, _ tenant: TenantSlot, _ policy: SessionQueuePolicy,
         now: Instant
-    ) -> Treatment {
+    ) -> FullQueueRule.Receiver {
         guard policy.isolates || SinkQueueID.matches(clientID) else { return .standard }
         let isEssential = policy.isEssential(clientID, tenant, essential)
         if isEssential != true, budgets.hasIsolated(in: tenant, now: now),

@@ -28,12 +28,11 @@ extension Worker {
         let treatments = receivers.map {
             isForGroup ? .essential : isolation.treatment(of: $0.clientID, tenant, policy, now: now)
         }
-        let holdsWhenFull = terms.holdsWhenFull
-        for treatment in SubscriberIsolation.Treatment.allCases
+        for treatment in FullQueueRule.Receiver.allCases
         where treatments.contains(treatment) {
             terms.isAwaited = treatment != .isolated
             terms.holdsWhenFull =
-                holdsWhenFull || treatment == .essential && progress.origin.canBeHeld(sessions)
+                FullQueueRule.holds(policy.whenFull, treatment) && progress.origin.canBeHeld(sessions)
             let chosen = zip(receivers, treatments).filter { $1 == treatment }.map(\.0)
             store(&message, chosen, source, terms, &progress, returning: returned, round: round)
         }
@@ -212,11 +211,10 @@ extension Worker {
         for index in 0..<result.count {
             switch result[index] {
             case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
-            case .storedCongested:
-                storedCount += 1
-                if let tracker = task.tracker, !trackers[tracker].pointee.origin.isWill {
-                    delayPublish(tracker, for: task.receivers[index], task)
-                }
+            case .storedCongested, .droppedFullMessages, .droppedFullBytes, .droppedOverBudget,
+                .rejected:
+                if result[index].isStored { storedCount += 1 }
+                handleFullQueue(result[index], task, index, &failure)
             case .noSession:
                 // A group without an inbox has no members.
                 if task.isForGroup(index) {
@@ -226,26 +224,6 @@ extension Worker {
                     // yet.
                     metrics.staleRoutes &+= 1
                 }
-            case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget:
-                if waitsForRoom(task) {
-                    failure = .refused(.implementationSpecificError)
-                    continue
-                }
-                if result[index] == .droppedOverBudget {
-                    countStored(.queueBudget, task, 1, receiver: index)
-                } else {
-                    reportOverflow(task, index, isOldest: false, 1)
-                    // An operator who chose a drop policy wants the publisher acknowledged.
-                    let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
-                    guard policy.slowsPublishers else { continue }
-                }
-                // Only a sink that is set to drop messages gets here.
-                if task.isForSink(index) { continue }
-                if !recordMiss(task, index) { failure = failure ?? .queueFull }
-            case .rejected where task.isForSink(index):
-                reportOverflow(task, index, isOldest: false, 1)
-                if let tracker = task.tracker { trackers.recordEssentialMiss(of: tracker) }
-            case .rejected: failure = .refused(.quotaExceeded)
             case .qos0NotQueued: isTaken = true
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
@@ -257,47 +235,11 @@ extension Worker {
         return failure
     }
 
-    /// Handles a receiver whose full queue has dropped the message. Returns false if the tenant's
-    /// policy is not `isolate`, so that any such receiver fails the publish.
-    private func recordMiss(_ task: InsertTask, _ receiver: Int) -> Bool {
-        guard tenants.queuePolicy(task.tenant).isolates, let tracker = task.tracker else {
-            return false
-        }
-        let (policy, clientID) = (tenants.queuePolicy(task.tenant), task.receivers[receiver])
-        let key = SubscriberKey(task.tenant, clientID: clientID)
-        let treatment = isolation.treatment(of: clientID, task.tenant, policy, now: now)
-        let isFirst = trackers.recordMiss(
-            of: tracker, by: treatment == .isolated ? nil : key,
-            isShared: task.isShared || task.isForGroup(receiver))
-        if isFirst, treatment == .standard { isolation.lastMiss = (key, Array(clientID)) }
-        guard policy.hasEssentialSubscribers else { return true }
-        let name = SessionName(tenant: tenants.name(of: task.tenant), clientID: Array(clientID))
-        if task.returning.flatMap({ isEssential($0.group, task.tenant) }) == true
-            || isEssential(name, task.tenant, missed: tracker) == true
-        {
-            trackers.recordEssentialMiss(of: tracker)
-        }
-        return true
-    }
-
     private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
         for dropped in result.droppedOldest {
             let receiver = Int(dropped.receiver)
             reportOverflow(task, receiver, isOldest: true, Int(dropped.count))
         }
-    }
-
-    /// Whether a message that is being returned to its group waits for room in the group's inbox.
-    /// It waits only if it can ever fit and the waiting messages are within their byte limit.
-    private func waitsForRoom(_ task: InsertTask) -> Bool {
-        guard let tracker = task.tracker,
-            case .group(let returned) = trackers[tracker].pointee.origin
-        else { return false }
-        guard !groupReturns.isOverLimit else { return false }
-        // The inbox would drop a repetition of this attempt even if it had room.
-        returned.source?.sequence += 1
-        let settings = tenants[task.tenant]
-        return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
     }
 
     /// Counts and logs messages that a receiver of `task` did not get.
