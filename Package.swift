@@ -215,7 +215,9 @@ var targets: [Target] = [
             "Base", "MQTT", "Raft", "EventLoops", "Cluster", "RangeModel", "KV", "Dist", "Policy",
             "NodeAPI", "NodeSetup", "Broker", "NodeRuntime", "CMallocCount",
         ]),
-    .target(name: "PerfReport", dependencies: ["Base"], path: "Perf/Report", swiftSettings: swiftSettings),
+    .target(
+        name: "PerfReport", dependencies: ["Base"], path: "Perf/Report",
+        swiftSettings: swiftSettings),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
 ]
 
@@ -240,7 +242,7 @@ if !coreOnly {
         cShim("CYAML", links: ["yaml"]),
         cShim("CKafka"),
         cShim("CPostgres"),
-        module("JSONCoding", []),
+        module("JSONCoding", ["Base"]),
         .target(
             name: "Admin",
             dependencies: [

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import JSONCoding
 import Policy
 
@@ -73,10 +74,10 @@ struct KeysCommand: ParsableCommand {
             let keys = entries.filter(isFull) + entries.filter { !isFull($0) }
             var skipped: [JSONValue] = []
             for (done, key) in keys.enumerated() {
-                let digest = key.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+                let digest = String(hexEncoding: key.digest)
                 let body = JSONValue.fields([
                     "name": .text(key.name), "role": .text(key.role.rawValue),
-                    "tenant": key.tenant.map { .text($0.text) }, "sha256": .text(digest.joined()),
+                    "tenant": key.tenant.map { .text($0.text) }, "sha256": .text(digest),
                 ])
                 do throws(CtlError) {
                     try client.send(.post, APIPath("keys"), body: body)

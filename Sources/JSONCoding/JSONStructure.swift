@@ -1,4 +1,4 @@
-import FoundationEssentials
+import Base
 
 /// Rejects what `JSONDecoder` would tolerate: encodings other than UTF-8, duplicate members,
 /// trailing commas, malformed numbers, and documents beyond `JSONLimits`. It leaves the grammar to
@@ -26,7 +26,7 @@ struct JSONStructure {
         var length = 1
         switch Unicode.Scalar(byte) {
         case " ", "\t", "\n", "\r":
-            rest = rest.drop { $0 == 0x20 || $0 == 0x09 || $0 == 0x0A || $0 == 0x0D }
+            rest = rest.drop(while: \.isBlank)
             return
         case "{", "[":
             open.append([])
@@ -53,25 +53,18 @@ struct JSONStructure {
 
     /// Returns the string at the start of `rest`, with its quotes.
     private func string() throws(JSONError) -> ArraySlice<UInt8> {
-        var end = rest.startIndex + 1
-        while end < rest.endIndex, rest[end] != UInt8(ascii: "\"") {
-            guard rest[end] >= 0x20 else { throw fault("control character in a string") }
-            end += rest[end] == UInt8(ascii: "\\") ? 2 : 1
+        guard let length = JSONScanner.length(in: rest, of: { $0.string() }) else {
+            throw fault("string is unterminated, or has a control character or an invalid escape")
         }
-        guard end < rest.endIndex else { throw fault("unterminated string") }
-        guard String(validating: rest[...end], as: UTF8.self) != nil else {
+        guard String(validating: rest.prefix(length), as: UTF8.self) != nil else {
             throw fault("string is not valid UTF-8")
         }
-        return rest[...end]
+        return rest.prefix(length)
     }
 
     private mutating func addMember() throws(JSONError) {
         guard lastToken == UInt8(ascii: "\""), !open.isEmpty else { throw fault("unexpected ':'") }
-        let name =
-            lastString.contains(UInt8(ascii: "\\"))
-            ? try? JSONDecoder().decode(String.self, from: Data(lastString))
-            : String(decoding: lastString.dropFirst().dropLast(), as: UTF8.self)
-        guard let name else { throw fault("invalid escape sequence") }
+        guard let name = JSONScanner.text(ofString: lastString) else { throw fault("invalid escape sequence") }
         guard open[open.count - 1].insert(name).inserted else {
             throw fault("duplicate member '\(name)'")
         }
@@ -79,25 +72,9 @@ struct JSONStructure {
 
     /// Returns the length of the number at the start of `rest` (RFC 8259, section 6).
     private func numberLength() throws(JSONError) -> Int {
-        var tail = rest
-        func skip(_ choices: String) -> Bool {
-            guard let byte = tail.first, choices.utf8.contains(byte) else { return false }
-            tail.removeFirst()
-            return true
-        }
-        func skipDigits() -> Bool {
-            let start = tail.startIndex
-            while skip("0123456789") {}
-            return tail.startIndex > start
-        }
-        _ = skip("-")
-        var isValid = skip("0") ? !skipDigits() : skipDigits()
-        if skip(".") { isValid = skipDigits() && isValid }
-        if skip("eE") {
-            _ = skip("+-")
-            isValid = skipDigits() && isValid
-        }
-        guard isValid, !skip("+-.") else { throw fault("invalid number") }
-        return tail.startIndex - rest.startIndex
+        guard let length = JSONScanner.length(in: rest, of: { $0.number() }),
+            !"0123456789+-.".utf8.contains(rest.dropFirst(length).first ?? 0)
+        else { throw fault("invalid number") }
+        return length
     }
 }

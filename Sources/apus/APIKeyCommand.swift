@@ -42,7 +42,7 @@ struct APIKeyCommand: ParsableCommand {
     }
 
     func run() throws {
-        let key = "apus_" + SecureRandom.bytes(32).map(Self.hex).joined()
+        let key = "apus_" + String(hexEncoding: SecureRandom.bytes(32))
         let before = try EntryFile.read(file)
         // Replacing a key must not widen its access, so the old entry has to be readable.
         let exists = try EntryFile.attempt {
@@ -66,9 +66,5 @@ struct APIKeyCommand: ParsableCommand {
         }
         if delete, !edited.existed { throw ValidationError("\(file) has no key '\(name)'") }
         try EntryFile.write(edited.bytes, to: file, secret: delete ? nil : key)
-    }
-
-    private static func hex(_ byte: UInt8) -> String {
-        (byte < 16 ? "0" : "") + String(byte, radix: 16)
     }
 }

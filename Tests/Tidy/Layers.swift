@@ -62,7 +62,7 @@ enum Layers {
         Row(
             module: "ConfigurationFiles", layer: 9,
             imports: ["Base", "Policy", "NodeSetup", "CYAML"]),
-        Row(module: "JSONCoding", layer: 9, imports: []),
+        Row(module: "JSONCoding", layer: 9, imports: ["Base"]),
         Row(
             module: "Admin", layer: 10,
             imports: [

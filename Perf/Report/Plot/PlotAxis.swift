@@ -24,7 +24,7 @@ struct PlotAxis: Sendable {
         let part =
             switch scale {
             case .linear: (value - low) / (high - low)
-            case .log: Foundation.log(Swift.max(value, low) / low) / Foundation.log(high / low)
+            case .log: log(Swift.max(value, low) / low) / log(high / low)
             }
         return min(max(part, 0), 1)
     }

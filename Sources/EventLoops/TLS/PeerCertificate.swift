@@ -36,7 +36,7 @@ package struct PeerCertificate: Equatable, Sendable {
     init?(_ certificate: OpaquePointer) {
         guard let der = Self.der(of: certificate) else { return nil }
         self.der = der
-        fingerprint = Self.hexadecimal(Digest.sha256(der))
+        fingerprint = String(hexEncoding: Digest.sha256(der))
         let subjectName = X509_get_subject_name(certificate)
         commonName = Self.field(NID_commonName, of: subjectName)
         organization = Self.field(NID_organizationName, of: subjectName)
@@ -73,13 +73,6 @@ package struct PeerCertificate: Equatable, Sendable {
             return i2d_X509(certificate, &target)
         }
         return written == count ? der : nil
-    }
-
-    static func hexadecimal(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] },
-            as: UTF8.self)
     }
 
     private static func serial(_ certificate: OpaquePointer) -> String {

@@ -115,8 +115,8 @@ struct CallbackAuthenticator: Authenticator {
         body.add("organization", certificate.organization)
         body.add("organizationalUnit", certificate.organizationalUnit)
         body.add("alternativeNames", json: list(certificate.alternativeNames).utf8)
-        let digits = certificate.fingerprint.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        body.add("sha256", digits.joined())
+        let digits = String(hexEncoding: certificate.fingerprint)
+        body.add("sha256", digits)
         return body.bytes
     }
 

@@ -6,24 +6,22 @@ import Base
 /// one is discarded, so the cache is bounded without any scan.
 package struct ResponseCache<Value: Sendable>: Sendable {
     /// The entries of one generation.
-    package struct Generation: Sendable {
-        fileprivate var entries: [[UInt8]: (value: Value, expiry: Instant)] = [:]
-        fileprivate var bytes = 0
-    }
+    package typealias Generation = [[UInt8]: (value: Value, expiry: Instant)]
 
     /// The estimated size of an entry's key and table slot.
     package static var entryBytes: Int { 256 }
 
     private let bytesMax: Int
-    private var newer = Generation()
-    private var older = Generation()
+    private var entries = TwoGenerations<[UInt8], Generation.Value>()
+    private var newerBytes = 0
+    private var olderBytes = 0
 
     package init(bytesMax: Int) { self.bytesMax = bytesMax }
 
-    var bytes: Int { newer.bytes + older.bytes }
+    var bytes: Int { newerBytes + olderBytes }
 
     package func value(for key: [UInt8], now: Instant) -> Value? {
-        guard let entry = newer.entries[key] ?? older.entries[key], now < entry.expiry else {
+        guard let entry = entries[key], now < entry.expiry else {
             return nil
         }
         return entry.value
@@ -33,12 +31,12 @@ package struct ResponseCache<Value: Sendable>: Sendable {
     package mutating func insert(
         _ value: Value, for key: [UInt8], bytes: Int, expiry: Instant
     ) -> Generation? {
-        if newer.entries.updateValue((value, expiry), forKey: key) == nil {
-            newer.bytes += Self.entryBytes
+        if entries.insert((value, expiry), for: key) {
+            newerBytes += Self.entryBytes
         }
-        newer.bytes += bytes
-        guard newer.bytes >= bytesMax / 2 else { return nil }
-        defer { (older, newer) = (newer, Generation()) }
-        return older
+        newerBytes += bytes
+        guard newerBytes >= bytesMax / 2 else { return nil }
+        (olderBytes, newerBytes) = (newerBytes, 0)
+        return entries.rotate()
     }
 }

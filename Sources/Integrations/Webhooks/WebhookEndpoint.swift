@@ -140,8 +140,8 @@ final class WebhookEndpoint: Sendable {
     private func deliver(_ batch: ArraySlice<EncodedPlatformEvent>) async -> Attempt {
         let items = batch.map(\.json).joined(separator: [UInt8(ascii: ",")])
         let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
-        let digits = SecureRandom.bytes(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        let id = "msg_" + digits.joined()
+        let digits = String(hexEncoding: SecureRandom.bytes(16))
+        let id = "msg_" + digits
         let start = environment.clock()
         var delay = Self.firstRetryDelay
         while true {

@@ -64,7 +64,7 @@ package struct LostSpan: Equatable, Sendable {
     /// A description for operators.
     package var name: String {
         func hex(_ key: [UInt8]) -> String {
-            "0x" + key.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+            "0x" + String(hexEncoding: key)
         }
         let start = bounds.start.isEmpty ? "the first" : hex(bounds.start)
         return "\(store) keys from \(start) to \(bounds.end.map(hex) ?? "the last")"

@@ -19,15 +19,9 @@ package enum RangeNotation {
     }
 
     package static func text(of key: [UInt8]) -> String {
-        key.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        String(hexEncoding: key)
     }
 
     /// Returns nil unless the text consists of pairs of hexadecimal digits.
-    package static func key(_ text: String) -> [UInt8]? {
-        let digits = text.compactMap(\.hexDigitValue)
-        guard digits.count == text.utf8.count, digits.count % 2 == 0 else { return nil }
-        return stride(from: 0, to: digits.count, by: 2).map {
-            UInt8(digits[$0] << 4 | digits[$0 + 1])
-        }
-    }
+    package static func key(_ text: String) -> [UInt8]? { text.hexDecoded }
 }

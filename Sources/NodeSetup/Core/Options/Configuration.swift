@@ -224,7 +224,7 @@ package struct Configuration: Equatable, Sendable {
     /// Graceful shutdown options.
     package struct Shutdown: Equatable, Sendable {
         package var drainTimeout = Duration.seconds(30)
-        package var disconnectRate = 5_000
+        package var disconnectRate = NodeDefaults.disconnectRate
     }
 
     /// Options of the HTTP API.

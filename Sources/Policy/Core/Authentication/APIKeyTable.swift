@@ -86,10 +86,8 @@ package struct APIKeyTable: Equatable, Sendable {
         name: String, key: String, role: APIRole = .admin, tenant: TenantName? = nil
     ) -> String? {
         guard isName(name[...]) else { return nil }
-        let digits = Digest.sha256(Array(key.utf8)).map { byte in
-            (byte < 16 ? "0" : "") + String(byte, radix: 16)
-        }
-        let line = "\(name):sha256:\(digits.joined())"
+        let digits = String(hexEncoding: Digest.sha256(Array(key.utf8)))
+        let line = "\(name):sha256:\(digits)"
         if let tenant { return "\(line):\(role.rawValue):\(tenant)" }
         return role == .admin ? line : "\(line):\(role.rawValue)"
     }

@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// Reads one object of a definition, and names the field in every error.

@@ -33,3 +33,19 @@ package struct KafkaDestination: Sendable {
         )
     }
 }
+
+extension KafkaDestination: DestinationKind {
+    static let field = "kafka"
+    var summary: String { "\(cluster.servers)/\(topic)" }
+    /// librdkafka divides a batch into requests itself, so a large one only saves waiting for the
+    /// last of them.
+    var defaultBatch: SinkDefinition.Batch { .init(messages: 10_000, bytes: 2 << 20, delay: Self.batchDelay) }
+
+    func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
+            let record = try record(for: message)
+            return [
+                ("topic", topic.quotedForJSON), JSONText.member("key", record.key),
+                JSONText.member("value", record.value),
+            ]
+    }
+}

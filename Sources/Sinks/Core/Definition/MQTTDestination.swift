@@ -58,3 +58,13 @@ package struct MQTTDestination: Sendable {
         return result
     }
 }
+
+extension MQTTDestination: DestinationKind {
+    static let field = "mqtt"
+    var summary: String { remote.address.description }
+    var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
+
+    func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
+try outgoing(message).preview
+    }
+}

@@ -36,3 +36,17 @@ package struct PostgresDestination: Sendable {
         }
     }
 }
+
+extension PostgresDestination: DestinationKind {
+    static let field = "postgres"
+    var summary: String { "\(address)/\(database)" }
+    var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
+
+    func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
+            let values = try statement.values(for: message).enumerated()
+            return [
+                ("statement", statement.text.quotedForJSON),
+                ("parameters", JSONText.object(values.map { JSONText.member("$\($0 + 1)", $1) })),
+            ]
+    }
+}

@@ -39,3 +39,13 @@ package struct Republish: Sendable {
         return result
     }
 }
+
+extension Republish: DestinationKind {
+    static let field = "republish"
+    var summary: String { "this cluster" }
+    var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
+
+    func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
+try apply(to: message).preview
+    }
+}

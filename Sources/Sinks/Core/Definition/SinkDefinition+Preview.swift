@@ -15,44 +15,9 @@ extension SinkDefinition {
             return result(matches: false, "reason", "the where condition is false".quotedForJSON)
         }
         do {
-            return result(matches: true, "output", JSONText.object(try output(message)))
+            return result(matches: true, "output", JSONText.object(try destination.described.preview(message)))
         } catch {
             return result(matches: true, "error", error.reason.quotedForJSON)
         }
-    }
-
-    private func output(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-        switch destination {
-        case .http(let http):
-            var request = HTTPBatch(http)
-            _ = try request.add(message)
-            let headers = request.headers.map { JSONText.member($0.name, Array($0.value.utf8)) }
-            return [
-                ("method", http.method.quotedForJSON), ("url", request.url.quotedForJSON),
-                ("headers", JSONText.object(headers)), JSONText.member("body", request.finish()),
-            ]
-        case .kafka(let kafka):
-            let record = try kafka.record(for: message)
-            return [
-                ("topic", kafka.topic.quotedForJSON), JSONText.member("key", record.key),
-                JSONText.member("value", record.value),
-            ]
-        case .postgres(let postgres):
-            let values = try postgres.statement.values(for: message).enumerated()
-            return [
-                ("statement", postgres.statement.text.quotedForJSON),
-                ("parameters", JSONText.object(values.map { JSONText.member("$\($0 + 1)", $1) })),
-            ]
-        case .mqtt(let bridge): return Self.members(of: try bridge.outgoing(message))
-        case .republish(let republish): return Self.members(of: try republish.apply(to: message))
-        case .custom: return Self.members(of: message)
-        }
-    }
-
-    private static func members(of message: SinkMessage) -> [JSONText.Member] {
-        [
-            JSONText.member("topic", message.topic), JSONText.member("payload", message.payload),
-            ("retain", "\(message.retain)"),
-        ]
     }
 }

@@ -32,39 +32,26 @@ package indirect enum SinkDestination: Sendable {
         }
     }
 
-    /// The name of the definition's field.
-    package var kind: String {
+    var described: any DestinationKind {
         switch self {
-        case .http: "http"
-        case .mqtt: "mqtt"
-        case .kafka: "kafka"
-        case .postgres: "postgres"
-        case .republish: "republish"
-        case .custom: "custom"
+        case .http(let http): http
+        case .mqtt(let bridge): bridge
+        case .kafka(let kafka): kafka
+        case .postgres(let postgres): postgres
+        case .republish(let republish): republish
+        case .custom(let name, _): CustomDestination(summary: name)
         }
     }
 
-    /// The destination in a few words, without anything that may be secret.
-    package var summary: String {
-        switch self {
-        case .http(let http): http.origin
-        case .mqtt(let bridge): bridge.remote.address.description
-        case .kafka(let kafka): "\(kafka.cluster.servers)/\(kafka.topic)"
-        case .postgres(let postgres): "\(postgres.address)/\(postgres.database)"
-        case .republish: "this cluster"
-        case .custom(let name, _): name
-        }
-    }
+    package var kind: String { type(of: described).field }
+    package var summary: String { described.summary }
+    var defaultBatch: SinkDefinition.Batch { described.defaultBatch }
+}
 
-    /// Waiting for more messages pays only where a batch is one request. librdkafka divides a batch
-    /// into requests itself, so a large one only saves waiting for the last of them.
-    var defaultBatch: SinkDefinition.Batch {
-        let delay = Duration.milliseconds(10)
-        return switch self {
-        case .kafka: .init(messages: 10_000, bytes: 2 << 20, delay: delay)
-        case .http(let http): .init(delay: http.format == .single ? .zero : delay)
-        case .postgres, .custom: .init(delay: delay)
-        case .mqtt, .republish: .init(delay: .zero)
-        }
-    }
+private struct CustomDestination: DestinationKind {
+    static let field = "custom"
+    let summary: String
+    var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
+
+    func preview(_ message: SinkMessage) -> [JSONText.Member] { message.preview }
 }

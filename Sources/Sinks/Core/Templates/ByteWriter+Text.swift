@@ -82,14 +82,6 @@ extension UnsafeRawBufferPointer {
     }
 }
 
-extension UInt8 {
-    var scalar: Unicode.Scalar { Unicode.Scalar(self) }
-    var isDecimalDigit: Bool { self &- 0x30 < 10 }
-    var isLetterOrDigit: Bool { isDecimalDigit || (self | 0x20) &- 0x61 < 26 }
-    var isBlank: Bool { self == 0x20 || self == 0x09 || isLineBreak }
-    var isLineBreak: Bool { self == 0x0A || self == 0x0D }
-}
-
 extension String {
     init(lossy bytes: some Collection<UInt8>) { self.init(decoding: bytes, as: UTF8.self) }
 

@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// Reads the fields, literals and symbols of a condition or a placeholder.

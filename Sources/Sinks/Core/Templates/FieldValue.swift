@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// A value from a message or a definition. It shares the bytes that it was found in.

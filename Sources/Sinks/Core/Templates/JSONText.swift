@@ -7,8 +7,9 @@ enum JSONText {
     typealias Member = (name: String, json: String?)
 
     static func object(_ members: [Member]) -> String {
-        let pairs = members.compactMap { name, json in json.map { name.quotedForJSON + ":" + $0 } }
-        return "{" + pairs.joined(separator: ",") + "}"
+        var writer = JSONObjectWriter()
+        for case (let name, let json?) in members { writer.add(name, json: json.utf8) }
+        return String(lossy: writer.bytes)
     }
 
     static func array(_ items: [String]) -> String { "[" + items.joined(separator: ",") + "]" }

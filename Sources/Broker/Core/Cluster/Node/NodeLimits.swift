@@ -28,7 +28,7 @@ package struct NodeLimits: Equatable, Sendable {
     /// the node derives it from its disk or memory.
     package var queuedBytesMax: Int?
     /// The number of clients disconnected per second when the node stops.
-    package var disconnectRate = 5_000
+    package var disconnectRate = NodeDefaults.disconnectRate
     /// How far above the mean number of clients the node redirects new ones; 0 for never.
     package var redirectAbovePercent = 0
 

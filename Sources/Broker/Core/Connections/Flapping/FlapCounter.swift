@@ -21,8 +21,7 @@ package struct FlapCounter {
     }
 
     private final class Tenant {
-        var newer: [UInt64: Count] = [:]
-        var older: [UInt64: Count] = [:]
+        var counts = TwoGenerations<UInt64, Count>()
         var bans = TokenBucket()
         var endsAt = Instant.zero
     }
@@ -33,7 +32,7 @@ package struct FlapCounter {
 
     package init() {}
 
-    package var count: Int { tenants.values.reduce(0) { $0 + $1.newer.count + $1.older.count } }
+    package var count: Int { tenants.values.reduce(0) { $0 + $1.counts.count } }
 
     /// Counts a disconnect of the client with this keyed hash. Returns true if it is to be banned,
     /// and then counts from zero again. A ban beyond the rate follows a later disconnect.
@@ -48,8 +47,7 @@ package struct FlapCounter {
         tenants[name] = tenant
         tenant.endsAt = now + window
         var count = Count(endsAt: tenant.endsAt)
-        let known =
-            tenant.newer.removeValue(forKey: client) ?? tenant.older.removeValue(forKey: client)
+        let known = tenant.counts.remove(client)
         if let known, now < known.endsAt, known.endsAt <= count.endsAt { count = known }
         count.disconnects += 1
         if count.disconnects >= limit, tenant.bans.take(1, Self.tenantBanRate, now: now),
@@ -58,10 +56,10 @@ package struct FlapCounter {
             return true
         }
         let share = max(Self.sharedEntries / tenants.count, Self.generationSizes.lowerBound)
-        if tenant.newer.count >= min(share, Self.generationSizes.upperBound) {
-            (tenant.older, tenant.newer) = (tenant.newer, [:])
+        if tenant.counts.newerCount >= min(share, Self.generationSizes.upperBound) {
+            tenant.counts.rotate()
         }
-        tenant.newer[client] = count
+        tenant.counts.insert(count, for: client)
         return false
     }
 }

@@ -4,24 +4,23 @@ import Base
 ///
 /// Owned by one worker. Beyond `IsolationLimits.recentKeysMax` in that time, it ignores new keys.
 struct RecentKeys {
-    private var newer: Set<SubscriberKey> = []
-    private var older: Set<SubscriberKey> = []
+    private var keys = TwoGenerations<SubscriberKey, Void>()
     private var rotatesAt = Instant.zero
 
     mutating func insert(_ key: SubscriberKey, now: Instant) {
         rotate(now: now)
-        if newer.count < IsolationLimits.recentKeysMax { newer.insert(key) }
+        if keys.newerCount < IsolationLimits.recentKeysMax { keys.insert((), for: key) }
     }
 
     mutating func contains(_ key: SubscriberKey, now: Instant) -> Bool {
         rotate(now: now)
-        return newer.contains(key) || older.contains(key)
+        return keys[key] != nil
     }
 
     private mutating func rotate(now: Instant) {
         guard now >= rotatesAt else { return }
-        older = now < rotatesAt + IsolationLimits.delayerMemory ? newer : []
-        newer = []
+        keys.rotate()
+        if now >= rotatesAt + IsolationLimits.delayerMemory { keys.rotate() }
         rotatesAt = now + IsolationLimits.delayerMemory
     }
 }

@@ -1,21 +1,21 @@
 /// Steps over JSON (RFC 8259) in place, and checks its syntax. It allocates nothing.
-struct JSONScanner {
-    static let depthMax = 64
+package struct JSONScanner {
+    package static let depthMax = 64
 
-    let bytes: UnsafeRawBufferPointer
+    package let bytes: UnsafeRawBufferPointer
     /// Never beyond the end of `bytes`.
-    private(set) var offset = 0
+    package private(set) var offset = 0
 
-    init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+    package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    var isAtEnd: Bool { offset == bytes.count }
+    package var isAtEnd: Bool { offset == bytes.count }
     /// Zero at the end. JSON has no such byte.
     private var next: UInt8 { isAtEnd ? 0 : bytes[offset] }
 
-    mutating func skipBlanks() { while next.isBlank { offset += 1 } }
+    package mutating func skipBlanks() { while next.isBlank { offset += 1 } }
 
     /// Steps over a value and the white space around it, and returns where the value lies.
-    mutating func value(depth: Int = 0) -> Range<Int>? {
+    package mutating func value(depth: Int = 0) -> Range<Int>? {
         skipBlanks()
         let start = offset
         let isValid =
@@ -33,7 +33,7 @@ struct JSONScanner {
     }
 
     /// Steps over an object or an array. A name includes its quotes, and is empty in an array.
-    mutating func children(
+    package mutating func children(
         depth: Int = 0, _ visit: (_ name: Range<Int>, _ value: Range<Int>) -> Void
     ) -> Bool {
         let isObject = take("{")
@@ -52,7 +52,7 @@ struct JSONScanner {
         return take(isObject ? "}" : "]")
     }
 
-    mutating func number() -> Bool {
+    package mutating func number() -> Bool {
         _ = take("-")
         guard take("0") || digits(), !take(".") || digits() else { return false }
         guard take("e") || take("E") else { return true }
@@ -60,7 +60,7 @@ struct JSONScanner {
         return digits()
     }
 
-    mutating func string() -> Bool {
+    package mutating func string() -> Bool {
         guard take("\"") else { return false }
         while next >= 0x20 {
             if take("\"") { return true }
@@ -73,13 +73,16 @@ struct JSONScanner {
         return false
     }
 
-    /// Decodes the inside of a valid string. Half a surrogate pair becomes U+FFFD.
-    mutating func unescaped() -> [UInt8] {
+    /// Decodes the inside of a valid string. Half a surrogate pair becomes U+FFFD, or, unless
+    /// `repairs`, a byte that no UTF-8 text has.
+    package mutating func unescaped(repairs: Bool = true) -> [UInt8] {
         var text: [UInt8] = []
         while !isAtEnd {
             var units: [UInt16] = []
             while let unit = escape() { units.append(unit) }
-            if !units.isEmpty {
+            if !repairs, !units.isEmpty, String(validating: units, as: UTF16.self) == nil {
+                text.append(0xFF)
+            } else if !units.isEmpty {
                 text += String(decoding: units, as: UTF16.self).utf8
             } else if !isAtEnd {
                 text.append(next)
@@ -102,7 +105,7 @@ struct JSONScanner {
         case "r": return 0x0D
         case "u" where next.isLetterOrDigit && offset + 4 <= bytes.count:
             offset += 4
-            return UInt16(String(lossy: bytes[(offset - 4)..<offset]), radix: 16)
+            return UInt16(String(decoding: bytes[(offset - 4)..<offset], as: UTF8.self), radix: 16)
         default: return nil
         }
     }
@@ -120,5 +123,24 @@ struct JSONScanner {
         for at in 0..<count where bytes[offset + at] != token.utf8Start[at] { return false }
         offset += count
         return true
+    }
+}
+
+/// Single tokens, for readers with a grammar of their own.
+extension JSONScanner {
+    /// The length of the token that `step` accepts at the start of `text`.
+    package static func length(in text: ArraySlice<UInt8>, of step: (inout JSONScanner) -> Bool) -> Int? {
+        text.withUnsafeBytes { bytes in
+            var scanner = JSONScanner(bytes)
+            return step(&scanner) ? scanner.offset : nil
+        }
+    }
+
+    /// Decodes a string token with its quotes. Returns nil if it is not valid Unicode.
+    package static func text(ofString token: ArraySlice<UInt8>) -> String? {
+        token.dropFirst().dropLast().withUnsafeBytes { bytes in
+            var scanner = JSONScanner(bytes)
+            return String(validating: scanner.unescaped(repairs: false), as: UTF8.self)
+        }
     }
 }

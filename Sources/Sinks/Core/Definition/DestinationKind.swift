@@ -1,0 +1,21 @@
+/// What each kind of destination says about itself.
+protocol DestinationKind {
+    /// The name of the definition's field.
+    static var field: String { get }
+    /// The destination in a few words, without anything that may be secret.
+    var summary: String { get }
+    /// Waiting for more messages pays only where a batch is one request.
+    var defaultBatch: SinkDefinition.Batch { get }
+    /// What would be sent for a message.
+    func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member]
+}
+
+extension DestinationKind {
+    static var batchDelay: Duration { .milliseconds(10) }
+}
+
+extension SinkMessage {
+    var preview: [JSONText.Member] {
+        [JSONText.member("topic", topic), JSONText.member("payload", payload), ("retain", "\(retain)")]
+    }
+}
