@@ -6,10 +6,10 @@ import PackageDescription
 // change what a dependent package gets:
 // - APUS_CORE=1 omits every Swift package dependency, and the targets from Admin upwards. Only
 //   `make core`, the sanitizers and the mutants set it. The other make targets build with
-//   `--product` in the one folder `.build`.
+//   `--product` in `.build` or `.build-debug`.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
-//   the fuzz slices, which depend on everything. Used by Tests/Mutants.
+//   the fuzz slices, which depend on everything. Used by `make check` and Tests/Mutants.
 func resolved(_ path: String) -> String {
     URL(fileURLWithPath: path).resolvingSymlinksInPath().path
 }
@@ -340,7 +340,14 @@ if let chosenTests {
             if case .byNameItem(let name, _) = dependency { keep(name) }
         }
     }
-    for name in chosenTests { keep(name) }
+    for name in chosenTests {
+        let known = targets.filter(\.isTest).map(\.name)
+        guard targets.contains(where: { $0.name == name }) else {
+            print("error: there is no test target '\(name)'; use \(known.joined(separator: ", "))")
+            exit(1)
+        }
+        keep(name)
+    }
     targets.removeAll { !kept.contains($0.name) }
     products = []
 }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NIOCore
 import NodeAPI
 import NodeServices

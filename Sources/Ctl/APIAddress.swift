@@ -2,12 +2,12 @@ import FoundationEssentials
 import Integrations
 
 /// The address of a node's HTTP listener.
-enum APIAddress: CustomStringConvertible {
+package enum APIAddress: CustomStringConvertible {
     case host(HTTPOrigin)
     case unix(path: String)
 
     /// Parses `http[s]://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         if text.hasPrefix("unix:") {
             self = .unix(path: String(text.dropFirst("unix:".count)))
             return
@@ -30,16 +30,16 @@ enum APIAddress: CustomStringConvertible {
     }
 
     /// The URL of a request, without its path.
-    var url: String { (usesTLS ? "https://" : "http://") + authority }
+    package var url: String { (usesTLS ? "https://" : "http://") + authority }
 
-    var route: HTTPTransport.Route {
+    package var route: HTTPTransport.Route {
         switch self {
         case .host: .hostOfURL
         case .unix(let path): .unixSocket(path: path)
         }
     }
 
-    var description: String {
+    package var description: String {
         switch self {
         case .host: url
         case .unix(let path): "unix:" + path

@@ -118,7 +118,7 @@ struct APIClient {
 
 extension HTTPFailure {
     /// The failure of a request to a node, with its likely cause.
-    var explained: String {
+    package var explained: String {
         guard case .unreachable = self else { return description }
         return "\(self); check that the node is running and has listeners.http, or see --url"
     }

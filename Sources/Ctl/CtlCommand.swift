@@ -7,8 +7,8 @@ import Policy
 /// `apus ctl`: sends an operator's requests to a running node over its HTTP API.
 ///
 /// Each group of subcommands has its own file. Each subcommand is a `CtlSubcommand`.
-struct CtlCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
+package struct CtlCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "ctl", abstract: "Inspect and change a running cluster.",
         discussion: """
             Exit codes: 0 success; 1 request refused; 2 node unreachable or unavailable; 3 timed \
@@ -24,6 +24,8 @@ struct CtlCommand: ParsableCommand {
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,
             CtlBackupCommand.self,
         ])
+
+    package init() {}
 }
 
 /// A subcommand of `apus ctl`. It sends its requests and returns the output to print.
@@ -45,7 +47,7 @@ extension CtlSubcommand {
 }
 
 /// The failure of a subcommand.
-struct CtlError: Error {
+package struct CtlError: Error {
     /// The raw value is the exit code.
     enum Kind: Int32 {
         case refused = 1
@@ -61,7 +63,7 @@ struct CtlError: Error {
     }
 
     let kind: Kind
-    let text: String
+    package let text: String
     /// The HTTP status, if the node refused the request.
     let status: Int?
 

@@ -2,15 +2,23 @@ import FoundationEssentials
 import JSONCoding
 
 /// The output of a subcommand, as JSON and as human-readable text.
-struct CtlReport {
+package struct CtlReport {
     let json: JSONValue
-    var text: String
+    package var text: String
     /// Lines for standard error, besides the `warnings` of the response.
     var notes: [String] = []
     /// Bytes that are written instead of `text`, unchanged and without a line break.
     var raw: [UInt8]?
     /// Whether the command asked for a change that had no effect.
     var isUnchanged = false
+
+    package init(json: JSONValue, text: String, notes: [String] = [], raw: [UInt8]? = nil, isUnchanged: Bool = false) {
+        self.json = json
+        self.text = text
+        self.notes = notes
+        self.raw = raw
+        self.isUnchanged = isUnchanged
+    }
 
     private static let unchangedText = "Nothing was changed."
 
@@ -29,7 +37,7 @@ struct CtlReport {
             .map { String($0).printable }.joined(separator: "\n")
     }
 
-    func write(asJSON: Bool) throws(CtlError) {
+    package func write(asJSON: Bool) throws(CtlError) {
         var (text, notes) = (printableText, notes)
         if isUnchanged, asJSON || raw != nil {
             notes.append(Self.unchangedText)
@@ -55,15 +63,15 @@ struct CtlReport {
     }
 
     /// A column's heading, and the member that it shows.
-    typealias Columns = KeyValuePairs<String, String>
+    package typealias Columns = KeyValuePairs<String, String>
 
     /// Formats objects as a table with one row each.
-    static func table(_ items: [JSONValue], _ columns: Columns) -> String {
+    package static func table(_ items: [JSONValue], _ columns: Columns) -> String {
         table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
     }
 
     /// Formats rows of equal length as aligned columns.
-    static func table(_ rows: [[String]]) -> String {
+    package static func table(_ rows: [[String]]) -> String {
         let widths = (rows.first ?? []).indices.map { column in
             rows.map { $0[column].count }.max() ?? 0
         }
@@ -144,7 +152,7 @@ extension String? {
 extension String {
     /// The text with control characters escaped, so that a client's names cannot control the
     /// operator's terminal or forge a row.
-    var printable: String {
+    package var printable: String {
         unicodeScalars.reduce(into: "") { text, scalar in
             text += scalar.isPrintable ? String(scalar) : scalar.escaped(asASCII: true)
         }

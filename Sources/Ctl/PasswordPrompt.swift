@@ -4,8 +4,8 @@ import Glibc
 import Policy
 
 /// Reads a password without echoing it.
-enum PasswordPrompt {
-    static func read() throws -> String {
+package enum PasswordPrompt {
+    package static func read() throws -> String {
         guard isatty(STDIN_FILENO) == 1 else { return try readPiped() }
         let first = ask("Password: ")
         guard first == ask("Again: ") else {

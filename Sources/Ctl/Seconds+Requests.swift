@@ -2,11 +2,11 @@ import CommandLines
 import JSONCoding
 
 extension Seconds {
-    static let timeoutProblem = "--timeout must be from 1ms to 1d"
+    package static let timeoutProblem = "--timeout must be from 1ms to 1d"
 
     var json: JSONValue { .integer(count) }
 
-    var isValidTimeout: Bool { (0.001...86_400).contains(value) }
+    package var isValidTimeout: Bool { (0.001...86_400).contains(value) }
 
     /// An age from which data is deleted needs a unit: whoever writes 30 may mean days.
     func deletionAge(_ option: String) throws(CtlError) -> JSONValue {

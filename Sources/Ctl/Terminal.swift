@@ -2,22 +2,22 @@ import Base
 import Glibc
 
 /// The standard streams of a command.
-enum Terminal {
+package enum Terminal {
     /// A failed read or write.
-    struct Failure: Error, CustomStringConvertible {
+    package struct Failure: Error, CustomStringConvertible {
         let code: Int32
 
         /// Whether the reader has closed the pipe, as `head` does once it has seen enough.
-        var isClosedPipe: Bool { code == EPIPE }
-        var description: String { String(cString: strerror(code)) }
+        package var isClosedPipe: Bool { code == EPIPE }
+        package var description: String { String(cString: strerror(code)) }
     }
 
     static var isStandardOutput: Bool { isatty(STDOUT_FILENO) == 1 }
 
-    static func printError(_ text: String) { StandardError.write(text + "\n") }
+    package static func printError(_ text: String) { StandardError.write(text + "\n") }
 
     /// Writes to standard output, without buffering.
-    static func write(_ bytes: [UInt8]) throws(Failure) {
+    package static func write(_ bytes: [UInt8]) throws(Failure) {
         var remaining = bytes[...]
         while !remaining.isEmpty {
             let count = remaining.withUnsafeBytes {

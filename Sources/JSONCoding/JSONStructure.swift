@@ -64,7 +64,9 @@ struct JSONStructure {
 
     private mutating func addMember() throws(JSONError) {
         guard lastToken == UInt8(ascii: "\""), !open.isEmpty else { throw fault("unexpected ':'") }
-        guard let name = JSONScanner.text(ofString: lastString) else { throw fault("invalid escape sequence") }
+        guard let name = JSONScanner.text(ofString: lastString) else {
+            throw fault("invalid escape sequence")
+        }
         guard open[open.count - 1].insert(name).inserted else {
             throw fault("duplicate member '\(name)'")
         }

@@ -1,17 +1,17 @@
 /// Shorthands for the responses that are built without a type of their own.
 extension JSONValue {
-    static func number(_ value: UInt64) -> JSONValue { .integer(Int(clamping: value)) }
+    package static func number(_ value: UInt64) -> JSONValue { .integer(Int(clamping: value)) }
 
-    static func nonZero(_ value: UInt64) -> JSONValue? { value == 0 ? nil : .number(value) }
+    package static func nonZero(_ value: UInt64) -> JSONValue? { value == 0 ? nil : .number(value) }
 
-    static func nonEmpty(_ text: String) -> JSONValue? { text.isEmpty ? nil : .text(text) }
+    package static func nonEmpty(_ text: String) -> JSONValue? { text.isEmpty ? nil : .text(text) }
 
     /// This object with those of `more` that have a value.
-    func adding(_ more: KeyValuePairs<String, JSONValue?>) -> JSONValue {
+    package func adding(_ more: KeyValuePairs<String, JSONValue?>) -> JSONValue {
         .object((members ?? []) + (JSONValue.fields(more).members ?? []))
     }
 }
 
 extension String {
-    var nonEmpty: String? { isEmpty ? nil : self }
+    package var nonEmpty: String? { isEmpty ? nil : self }
 }

@@ -23,7 +23,8 @@ enum CallRules {
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
         "Sources/NodeRuntime/Shell/Worker/AuthDispatcher", "Sources/NodeRuntime/Shell/NodeHandle",
-        "Sources/Broker/Core/Cluster/Node/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
+        "Sources/Broker/Core/Cluster/Node/NodeLimitStore",
+        "Sources/Policy/Shell/SharedAddressTable",
         "Sources/NodeServices/Shell/AdminGateway", "Sources/NodeRuntime/Shell/SysTopicPublisher",
         "Sources/NodeAPI/Shell/PeerDirectory", "Sources/NodeRuntime/Shell/EventTopicPublisher",
         // Work that loops pass to the storage threads once per turn, and stores that several
@@ -41,7 +42,7 @@ enum CallRules {
     /// The files that may stop the process on purpose.
     static let stoppers = ["Sources/Base/Diagnostics/"]
     /// The files that may print to the terminal.
-    static let printers = ["Sources/apus/"]
+    static let printers = ["Sources/apus/", "Sources/Ctl/"]
     /// Tests that run against real processes and real time.
     static let realTimeTests = ["Tests/Conformance/"]
 

@@ -55,8 +55,16 @@ enum ImportRules {
             )
         }
         if row.imports.contains(module) { return nil }
-        if row.layer >= Layers.firstControlPlaneLayer && Layers.librariesOfControlPlane.contains(module) { return nil }
-        if row.layer >= Layers.firstCommandLineLayer && Layers.librariesOfExecutable.contains(module) { return nil }
+        if row.layer >= Layers.firstControlPlaneLayer
+            && Layers.librariesOfControlPlane.contains(module)
+        {
+            return nil
+        }
+        if row.layer >= Layers.firstCommandLineLayer
+            && Layers.librariesOfExecutable.contains(module)
+        {
+            return nil
+        }
         if row.layer >= Layers.firstControlPlaneLayer && Layers.librariesWithICU.contains(module) {
             if Layers.modulesWithICU.contains(name) { return nil }
             return (

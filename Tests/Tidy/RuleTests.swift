@@ -166,18 +166,19 @@ struct RuleTests {
             good: type("A", fields: TypeRules.fieldsMax) + type("AOptions", fields: 99)),
         RuleSample(
             rule: TypeRules.fields, path: "Sources/Broker/Worker.swift",
-            bad: type("Worker", fields: workerFields + 1),
-            good: type("Worker", fields: workerFields)),
+            bad: type("WorkerShell", fields: workerFields + 1),
+            good: type("WorkerShell", fields: workerFields)),
         RuleSample(
             rule: TypeRules.fields, path: "Sources/Broker/Core/Worker.swift",
-            bad: type("Worker", fields: workerFields - 1),
-            good: type("Worker", fields: workerFields)),
+            bad: type("WorkerShell", fields: workerFields - 1),
+            good: type("WorkerShell", fields: workerFields)),
         RuleSample(
-            rule: TypeRules.methods, path: "Sources/Broker/Worker.swift",
-            bad: worker(methods: workerMethods + 1), good: worker(methods: workerMethods)),
+            rule: TypeRules.lines, path: "Sources/Broker/Worker.swift",
+            bad: worker(lines: workerLines + 1), good: worker(lines: workerLines)),
         RuleSample(
-            rule: TypeRules.methods, path: "Sources/Broker/Core/Worker.swift",
-            bad: worker(methods: workerMethods - 1), good: worker(methods: workerMethods)),
+            rule: TypeRules.lines, path: "Sources/Broker/Core/Worker.swift",
+            bad: worker(lines: workerLines - TypeRules.lineSlack - 1),
+            good: worker(lines: workerLines)),
         RuleSample(
             rule: TypeRules.retiredNames, path: "Sources/Base/A.swift",
             bad: "struct A {\n    enum LogDoor {", good: "struct A {\n    let doorCount = 0",
@@ -194,16 +195,17 @@ struct RuleTests {
             good: "/// A.\n@frozen\npackage struct A {\n    enum B {", line: 4),
     ]
 
-    private static let workerFields = TypeRules.fieldCeilings["Worker"] ?? 0
+    private static let workerFields = TypeRules.fieldCeilings["WorkerShell"] ?? 0
 
-    private static let workerMethods = TypeRules.methodCeilings["Worker"] ?? 0
+    private static let workerLines = TypeRules.lineCeilings["Worker"] ?? 0
 
-    /// A `Worker` with `methods` methods in its declaration and an extension, and with functions
-    /// that are not its methods.
-    private static func worker(methods: Int) -> String {
-        "final class Worker {\n    func first() {\n        func local() {}\n    }\n}\n"
+    /// A `Worker` with `lines` lines of code in its declaration, an extension and a feature, and
+    /// with lines that do not count.
+    private static func worker(lines: Int) -> String {
+        "final class Worker {\n    // A comment\n\n    let first = 0\n}\n"
+            + "final class Feature {\n    @OwningWorker var worker: Worker\n}\n"
             + "extension Worker {\n"
-            + (1..<methods).map { "    private func method\($0)() {}\n" }.joined()
+            + (2..<lines).map { "    private func method\($0)() {}\n" }.joined()
             + "}\nextension Worker.Part {\n    func other() {}\n}\n"
     }
 

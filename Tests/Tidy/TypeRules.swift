@@ -69,8 +69,10 @@ enum TypeRules {
         lineCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in
             let names = [name] + (name == "Worker" ? callersOfWorker(repository.sources) : [])
             let parts = repository.sources.flatMap { file in
-                file.code.indices.filter { index in names.contains { opensType($0, file.code[index]) } }
-                    .map { (file, $0) }
+                file.code.indices.filter { index in
+                    names.contains { opensType($0, file.code[index]) }
+                }
+                .map { (file, $0) }
             }
             let count = parts.reduce(0) { $0 + lineCount(ofTypeAt: $1.1, in: $1.0.code) }
             guard let (file, index) = parts.first, count > ceiling || count < ceiling - lineSlack

@@ -1,4 +1,4 @@
-import FoundationEssentials
+import Glibc
 import Glibc
 
 /// One axis of a plot: which values it spans and where its ticks are.
@@ -24,7 +24,7 @@ struct PlotAxis: Sendable {
         let part =
             switch scale {
             case .linear: (value - low) / (high - low)
-            case .log: log(Swift.max(value, low) / low) / log(high / low)
+            case .log: Glibc.log(Swift.max(value, low) / low) / Glibc.log(high / low)
             }
         return min(max(part, 0), 1)
     }

@@ -44,7 +44,9 @@ package struct Backup {
         self.contents = contents
     }
 
-    package func forEachConfigurationRow(_ body: (Pair) throws(StoreError) -> Void) throws(StoreError) {
+    package func forEachConfigurationRow(_ body: (Pair) throws(StoreError) -> Void)
+        throws(StoreError)
+    {
         let file = try open(.system)
         while let pair = try file.next() {
             guard ConfigurationRows.keys.contains(pair.key) else {

@@ -129,7 +129,9 @@ package struct JSONScanner {
 /// Single tokens, for readers with a grammar of their own.
 extension JSONScanner {
     /// The length of the token that `step` accepts at the start of `text`.
-    package static func length(in text: ArraySlice<UInt8>, of step: (inout JSONScanner) -> Bool) -> Int? {
+    package static func length(in text: ArraySlice<UInt8>, of step: (inout JSONScanner) -> Bool)
+        -> Int?
+    {
         text.withUnsafeBytes { bytes in
             var scanner = JSONScanner(bytes)
             return step(&scanner) ? scanner.offset : nil

@@ -4,7 +4,7 @@ import JSONCoding
 
 extension Backup {
     /// Describes the backup below a headline.
-    func report(_ headline: String) -> CtlReport {
+    package func report(_ headline: String) -> CtlReport {
         let json: JSONValue = [
             "cluster": .text(manifest.cluster),
             "clusterVersion": .integer(Int(manifest.clusterVersion.rawValue)),

@@ -77,7 +77,9 @@ struct ExactJSONParser {
 
     /// Returns nil if the string is not valid Unicode.
     private mutating func string() throws(Problem) -> String? {
-        guard let length = JSONScanner.length(in: rest, of: { $0.string() }) else { throw Self.malformed }
+        guard let length = JSONScanner.length(in: rest, of: { $0.string() }) else {
+            throw Self.malformed
+        }
         defer { rest.removeFirst(length) }
         return JSONScanner.text(ofString: rest.prefix(length))
     }

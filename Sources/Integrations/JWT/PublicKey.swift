@@ -45,7 +45,9 @@ final class PublicKey: @unchecked Sendable {
     // MARK: From numbers
 
     static func rsa(modulus: [UInt8], exponent: [UInt8]) -> PublicKey? {
-        let numbers = [modulus, exponent].map { BN_bin2bn($0, Int32(clamping: $0.count), nil) }
+        let numbers = [modulus, exponent].map { (bytes: [UInt8]) in
+            BN_bin2bn(bytes, Int32(clamping: bytes.count), nil)
+        }
         defer { for number in numbers { BN_free(number) } }
         guard numbers.allSatisfy({ $0 != nil && BN_is_odd($0) == 1 }),
             modulusBits.contains(BN_num_bits(numbers[0])),
@@ -141,7 +143,8 @@ final class PublicKey: @unchecked Sendable {
     }
 
     /// A parameter of a key in big-endian order; empty if the key lacks it.
-    private static func number(_ name: String, of key: OpaquePointer, byteCount: Int = 0) -> [UInt8] {
+    private static func number(_ name: String, of key: OpaquePointer, byteCount: Int = 0) -> [UInt8]
+    {
         var value: OpaquePointer?
         defer { BN_free(value) }
         guard EVP_PKEY_get_bn_param(key, name, &value) == 1 else { return [] }
@@ -153,7 +156,9 @@ final class PublicKey: @unchecked Sendable {
     /// The SubjectPublicKeyInfo as PEM, without a final line break.
     var pem: [UInt8] {
         let text = Base64.encode(Self.encode { i2d_PUBKEY(handle, $0) })
-        let lines = stride(from: 0, to: text.count, by: 64).flatMap { text[$0...].prefix(64) + [0x0A] }
+        let lines = stride(from: 0, to: text.count, by: 64).flatMap {
+            text[$0...].prefix(64) + [0x0A]
+        }
         return Array("-----BEGIN PUBLIC KEY-----\n".utf8) + lines + "-----END PUBLIC KEY-----".utf8
     }
 

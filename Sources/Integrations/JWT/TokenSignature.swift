@@ -34,7 +34,8 @@ struct TokenSignature {
         defer { ERR_clear_error() }
         switch key.kind {
         case .rsa:
-            return signature.count == EVP_PKEY_get_size(key.handle) && verify(signature, key, digest)
+            return signature.count == EVP_PKEY_get_size(key.handle)
+                && verify(signature, key, digest)
         case .ecdsa(let curve):
             return signature.count == 2 * curve.byteCount && verify(ecdsaAsDER, key, digest)
         case .ed25519: return verify(signature, key, nil)

@@ -35,7 +35,9 @@ enum WebKeySet {
         }
 
         private var publicKey: PublicKey? {
-            func bytes(_ text: String?) -> [UInt8] { Base64.decodeLeniently((text ?? "").utf8) ?? [] }
+            func bytes(_ text: String?) -> [UInt8] {
+                Base64.decodeLeniently((text ?? "").utf8) ?? []
+            }
             if kty == "RSA" { return .rsa(modulus: bytes(n), exponent: bytes(e)) }
             if kty == "OKP", crv == "Ed25519" { return .ed25519(bytes(x)) }
             guard kty == "EC", let curve = crv.flatMap(PublicKey.Curve.init) else { return nil }

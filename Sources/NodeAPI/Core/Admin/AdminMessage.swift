@@ -189,3 +189,12 @@ extension AdminProperties {
         text.withRawSpan { TextScan.check($0, ByteRange(whole: $0), options) == .valid }
     }
 }
+
+extension AdminMessage {
+    /// A hash of the topic, the payload and all options, which is the same on every node.
+    package var fingerprint: UInt64 {
+        var writer = ByteWriter(capacity: 128 + payload.count)
+        encode(into: &writer)
+        return BucketHash.hash(writer.bytes)
+    }
+}

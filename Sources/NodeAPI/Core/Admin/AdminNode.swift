@@ -33,7 +33,12 @@ package struct AdminNode: Equatable, Sendable {
     package var itself: PeerDirectory.Node
     package var role = NodeRole.full
 
-    package init(node: NodeID, name: String, address: String, epoch: LivenessEpoch, state: State, isAnswering: Bool, isDrained: Bool, isReachable: Bool, rangesLed: UInt32, rangesVoted: UInt32, rangesFollowed: UInt32, itself: PeerDirectory.Node, role: NodeRole = NodeRole.full) {
+    package init(
+        node: NodeID, name: String, address: String, epoch: LivenessEpoch, state: State,
+        isAnswering: Bool, isDrained: Bool, isReachable: Bool, rangesLed: UInt32,
+        rangesVoted: UInt32, rangesFollowed: UInt32, itself: PeerDirectory.Node,
+        role: NodeRole = NodeRole.full
+    ) {
         self.node = node
         self.name = name
         self.address = address

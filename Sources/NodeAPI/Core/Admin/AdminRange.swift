@@ -9,6 +9,12 @@ package struct AdminRange: Equatable, Sendable {
         package var keys: Int
         /// Operations per second.
         package var load: Int
+
+        package init(bytes: Int, keys: Int, load: Int) {
+            self.bytes = bytes
+            self.keys = keys
+            self.load = load
+        }
     }
 
     package var id: RangeID
@@ -26,7 +32,11 @@ package struct AdminRange: Equatable, Sendable {
     /// Nil until a leader has reported.
     package var usage: Usage?
 
-    package init(id: RangeID, bounds: KeyBounds, boundaryVersion: UInt64, leader: NodeID? = nil, voters: [NodeID], learners: [NodeID], liveVoters: Int, dependableVoters: Int, homeLoop: WorkerIndex? = nil, usage: Usage? = nil) {
+    package init(
+        id: RangeID, bounds: KeyBounds, boundaryVersion: UInt64, leader: NodeID? = nil,
+        voters: [NodeID], learners: [NodeID], liveVoters: Int, dependableVoters: Int,
+        homeLoop: WorkerIndex? = nil, usage: Usage? = nil
+    ) {
         self.id = id
         self.bounds = bounds
         self.boundaryVersion = boundaryVersion

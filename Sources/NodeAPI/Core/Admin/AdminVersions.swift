@@ -14,7 +14,10 @@ package struct AdminVersions: Equatable, Sendable {
         /// Whether the node is up and has registered `versions` since it started.
         package var isCurrent: Bool
 
-        package init(node: NodeID, name: String, release: String, versions: VersionRange? = nil, isCurrent: Bool) {
+        package init(
+            node: NodeID, name: String, release: String, versions: VersionRange? = nil,
+            isCurrent: Bool
+        ) {
             self.node = node
             self.name = name
             self.release = release

@@ -20,7 +20,7 @@ extension ByteReader {
     }
 
     /// Reads a string. Throws unless it is valid UTF-8.
-    mutating func text(_ bytes: RawSpan) throws(ByteShortage) -> String {
+    package mutating func text(_ bytes: RawSpan) throws(ByteShortage) -> String {
         let part = try bytes16(bytes)
         guard let text = String(validating: part, as: UTF8.self) else { throw ByteShortage() }
         return text
@@ -75,13 +75,17 @@ extension ByteReader {
 }
 
 extension ByteWriter {
-    package mutating func append(text: String) { append(lengthPrefixed16: Array(text.utf8.prefix(0xFFFF))) }
+    package mutating func append(text: String) {
+        append(lengthPrefixed16: Array(text.utf8.prefix(0xFFFF)))
+    }
 
     package mutating func append(flag: Bool) { append(flag ? 1 : 0) }
 
     package mutating func append(amount: Int) { append(bigEndian: UInt64(clamping: amount)) }
 
-    package mutating func append(bytes32 bytes: [UInt8]) { append(lengthPrefixed32: bytes.span.bytes) }
+    package mutating func append(bytes32 bytes: [UInt8]) {
+        append(lengthPrefixed32: bytes.span.bytes)
+    }
 
     mutating func append<Value>(
         optional value: Value?, _ write: (inout ByteWriter, Value) -> Void

@@ -16,7 +16,10 @@ package enum BackupResponse: Equatable, Sendable {
         package let time: WallTime
         package let term: UInt64
 
-        package init(node: NodeID, number: UInt64, cluster: String, clusterVersion: ClusterVersion, end: [UInt8]? = nil, time: WallTime, term: UInt64) {
+        package init(
+            node: NodeID, number: UInt64, cluster: String, clusterVersion: ClusterVersion,
+            end: [UInt8]? = nil, time: WallTime, term: UInt64
+        ) {
             self.node = node
             self.number = number
             self.cluster = cluster

@@ -9,7 +9,9 @@ package struct TenantUsage: Equatable, Sendable {
 
     /// The first `limit` tenants, from the name `start` on, that have a connection, a persistent
     /// session or a retained message. The time is linear in the number of accounts.
-    package static func list(_ accounts: TenantAccountTable, from start: String, limit: Int) -> [Self] {
+    package static func list(_ accounts: TenantAccountTable, from start: String, limit: Int)
+        -> [Self]
+    {
         var found: [Self] = []
         var end: TenantName?
         func trim() { found = Array(found.sorted { $0.tenant < $1.tenant }.prefix(limit)) }

@@ -53,7 +53,10 @@ extension MetricsSnapshot {
         /// The replica's share of the metrics in `MetricTable.replicated`, by raw value.
         package var stored: [UInt8: UInt64] = [:]
 
-        package init(range: RangeID, isLeader: Bool, logIndex: UInt64, size: RangeSize, lag: UInt64? = nil, stored: [UInt8: UInt64] = [:]) {
+        package init(
+            range: RangeID, isLeader: Bool, logIndex: UInt64, size: RangeSize, lag: UInt64? = nil,
+            stored: [UInt8: UInt64] = [:]
+        ) {
             self.range = range
             self.isLeader = isLeader
             self.logIndex = logIndex

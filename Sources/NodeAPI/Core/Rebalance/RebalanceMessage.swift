@@ -49,7 +49,10 @@ package struct ShedOrder {
     package var granted = MoveRank.zeros
     package var targets = RedirectTargets()
 
-    package init(round: RebalanceRound = RebalanceRound(), granted: [Int] = MoveRank.zeros, targets: RedirectTargets = RedirectTargets()) {
+    package init(
+        round: RebalanceRound = RebalanceRound(), granted: [Int] = MoveRank.zeros,
+        targets: RedirectTargets = RedirectTargets()
+    ) {
         self.round = round
         self.granted = granted
         self.targets = targets
@@ -74,7 +77,12 @@ package struct ShedReport {
     package var isServing = false
     package var isOverloaded = false
 
-    package init(round: RebalanceRound = RebalanceRound(), clients: Int = 0, movable: [Int] = MoveRank.zeros, handled: Int = 0, skipped: Int = 0, atRisk: Int = 0, capacity: Int = 0, address: String = "", isCounted: Bool = false, isServing: Bool = false, isOverloaded: Bool = false) {
+    package init(
+        round: RebalanceRound = RebalanceRound(), clients: Int = 0, movable: [Int] = MoveRank.zeros,
+        handled: Int = 0, skipped: Int = 0, atRisk: Int = 0, capacity: Int = 0,
+        address: String = "", isCounted: Bool = false, isServing: Bool = false,
+        isOverloaded: Bool = false
+    ) {
         self.round = round
         self.clients = clients
         self.movable = movable

@@ -40,7 +40,11 @@ package struct RebalanceRun: Equatable, Sendable {
         package var granted = 0
         package var isShedding = false
 
-        package init(id: NodeID, name: String = "", address: String = "", clientsBefore: Int? = nil, clients: Int = 0, clientsAtPlan: Int = 0, target: Int = 0, granted: Int = 0, isShedding: Bool = false) {
+        package init(
+            id: NodeID, name: String = "", address: String = "", clientsBefore: Int? = nil,
+            clients: Int = 0, clientsAtPlan: Int = 0, target: Int = 0, granted: Int = 0,
+            isShedding: Bool = false
+        ) {
             self.id = id
             self.name = name
             self.address = address
@@ -74,7 +78,9 @@ package struct RebalanceRun: Equatable, Sendable {
     package var atRisk = 0
     package var nodes: [Node] = []
 
-    package init(_ options: RebalanceOptions, at time: UInt64, by node: NodeID, _ epoch: LivenessEpoch) {
+    package init(
+        _ options: RebalanceOptions, at time: UInt64, by node: NodeID, _ epoch: LivenessEpoch
+    ) {
         (startedAt, self.options, coordinator, self.epoch) = (time, options, node, epoch)
     }
 

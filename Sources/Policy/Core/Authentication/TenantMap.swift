@@ -12,7 +12,9 @@ package struct TenantMap: Equatable, Sendable {
     package var isEmpty: Bool { tenants.isEmpty }
 
     /// The entries as `VALUE=TENANT`, sorted by value.
-    package var items: [String] { tenants.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" } }
+    package var items: [String] {
+        tenants.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+    }
 
     func tenant(for value: ExactName) -> TenantName? {
         isEmpty ? TenantName(value.text) : tenants[value]

@@ -38,6 +38,9 @@ public struct EventRecord: Equatable, Sendable {
         self.event = event
     }
 
+    /// The name in the log. It is that of `event.kind`, unless the event is newer than its enum.
+    public var name: String { cause?.eventName ?? event.kind.name }
+
     package var level: EventLevel { isRoutine ? .info : event.kind.row.level }
 
     /// Folds `events` more events into this record. Together they dropped `dropped` messages.
@@ -75,7 +78,7 @@ public struct EventRecord: Equatable, Sendable {
 
     /// The record as one log line, without line breaks or control characters.
     public var logLine: String {
-        var line = event.kind.name
+        var line = name
         if !tenant.isEmpty { line += " tenant=" + tenant.escapedForLog }
         if let subject {
             line += " client=" + subject.clientID.quotedForLog
@@ -97,7 +100,7 @@ public struct EventRecord: Equatable, Sendable {
                 ("listener", subject.listener),
             ]
         }
-        var all: [(name: String, value: EventValue)] = [("event", .text(event.kind.name))]
+        var all: [(name: String, value: EventValue)] = [("event", .text(name))]
         for (name, text) in context where !text.isEmpty || name == "client" {
             all.append((name, .text(text)))
         }
@@ -109,7 +112,7 @@ public struct EventRecord: Equatable, Sendable {
 
     /// The record as one JSON object.
     public var json: String {
-        var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""
+        var text = "{\"time\":\(milliseconds),\"type\":\"\(name)\""
         text += ",\"tenant\":" + tenant.quotedForJSON
         if let subject {
             text += ",\"client\":" + CredentialMask.apply(to: subject.clientID).quotedForJSON

@@ -31,6 +31,7 @@ package struct LogFolder: Sendable {
 
     private struct Category: Hashable {
         var kind: EventKind
+        var name: String?
         var reason: DropReason?
     }
 
@@ -154,7 +155,8 @@ package struct LogFolder: Sendable {
             client = String(peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)])
         }
         return Key(
-            category: Category(kind: record.event.kind, reason: record.drop?.reason),
+            category: Category(
+                kind: record.event.kind, name: record.cause?.eventName, reason: record.drop?.reason),
             tenant: record.tenant, source: ExactName(client + "\0" + (record.cause?.text ?? "")))
     }
 

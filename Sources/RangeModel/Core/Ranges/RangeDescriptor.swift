@@ -42,7 +42,9 @@ package struct RangeDescriptor: Equatable, Sendable {
     package func isNewer(than other: RangeDescriptor) -> Bool { recency > other.recency }
 
     /// Orders the descriptors of one range.
-    package typealias Recency = (boundary: UInt64, configuration: UInt64, term: UInt64, hasLeader: Int)
+    package typealias Recency = (
+        boundary: UInt64, configuration: UInt64, term: UInt64, hasLeader: Int
+    )
 
     @inline(__always)
     package var recency: Recency {

@@ -16,6 +16,9 @@ extension DestinationKind {
 
 extension SinkMessage {
     var preview: [JSONText.Member] {
-        [JSONText.member("topic", topic), JSONText.member("payload", payload), ("retain", "\(retain)")]
+        [
+            JSONText.member("topic", topic), JSONText.member("payload", payload),
+            ("retain", "\(retain)"),
+        ]
     }
 }

@@ -162,15 +162,17 @@ package struct HTTPDestination: Sendable {
 extension HTTPDestination: DestinationKind {
     static let field = "http"
     var summary: String { origin }
-    var defaultBatch: SinkDefinition.Batch { .init(delay: format == .single ? .zero : Self.batchDelay) }
+    var defaultBatch: SinkDefinition.Batch {
+        .init(delay: format == .single ? .zero : Self.batchDelay)
+    }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-            var request = HTTPBatch(self)
-            _ = try request.add(message)
-            let headers = request.headers.map { JSONText.member($0.name, Array($0.value.utf8)) }
-            return [
-                ("method", method.quotedForJSON), ("url", request.url.quotedForJSON),
-                ("headers", JSONText.object(headers)), JSONText.member("body", request.finish()),
-            ]
+        var request = HTTPBatch(self)
+        _ = try request.add(message)
+        let headers = request.headers.map { JSONText.member($0.name, Array($0.value.utf8)) }
+        return [
+            ("method", method.quotedForJSON), ("url", request.url.quotedForJSON),
+            ("headers", JSONText.object(headers)), JSONText.member("body", request.finish()),
+        ]
     }
 }

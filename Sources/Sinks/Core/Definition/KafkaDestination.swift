@@ -39,13 +39,15 @@ extension KafkaDestination: DestinationKind {
     var summary: String { "\(cluster.servers)/\(topic)" }
     /// librdkafka divides a batch into requests itself, so a large one only saves waiting for the
     /// last of them.
-    var defaultBatch: SinkDefinition.Batch { .init(messages: 10_000, bytes: 2 << 20, delay: Self.batchDelay) }
+    var defaultBatch: SinkDefinition.Batch {
+        .init(messages: 10_000, bytes: 2 << 20, delay: Self.batchDelay)
+    }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-            let record = try record(for: message)
-            return [
-                ("topic", topic.quotedForJSON), JSONText.member("key", record.key),
-                JSONText.member("value", record.value),
-            ]
+        let record = try record(for: message)
+        return [
+            ("topic", topic.quotedForJSON), JSONText.member("key", record.key),
+            JSONText.member("value", record.value),
+        ]
     }
 }

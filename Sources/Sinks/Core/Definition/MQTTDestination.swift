@@ -65,6 +65,6 @@ extension MQTTDestination: DestinationKind {
     var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-try outgoing(message).preview
+        try outgoing(message).preview
     }
 }

@@ -43,10 +43,10 @@ extension PostgresDestination: DestinationKind {
     var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-            let values = try statement.values(for: message).enumerated()
-            return [
-                ("statement", statement.text.quotedForJSON),
-                ("parameters", JSONText.object(values.map { JSONText.member("$\($0 + 1)", $1) })),
-            ]
+        let values = try statement.values(for: message).enumerated()
+        return [
+            ("statement", statement.text.quotedForJSON),
+            ("parameters", JSONText.object(values.map { JSONText.member("$\($0 + 1)", $1) })),
+        ]
     }
 }

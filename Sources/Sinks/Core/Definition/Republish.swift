@@ -46,6 +46,6 @@ extension Republish: DestinationKind {
     var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-try apply(to: message).preview
+        try apply(to: message).preview
     }
 }

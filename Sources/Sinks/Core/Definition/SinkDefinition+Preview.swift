@@ -15,7 +15,9 @@ extension SinkDefinition {
             return result(matches: false, "reason", "the where condition is false".quotedForJSON)
         }
         do {
-            return result(matches: true, "output", JSONText.object(try destination.described.preview(message)))
+            return result(
+                matches: true, "output", JSONText.object(try destination.described.preview(message))
+            )
         } catch {
             return result(matches: true, "error", error.reason.quotedForJSON)
         }

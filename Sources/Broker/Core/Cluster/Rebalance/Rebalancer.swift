@@ -27,7 +27,8 @@ final class Rebalancer {
             return worker.admin.respond(ticket, .refused(.malformed))
         }
         guard !worker.host.isClustered || worker.sendBuffer.versions.active >= .isolation else {
-            return worker.admin.respond(ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
+            return worker.admin.respond(
+                ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
         }
         switch request {
         case .show: break

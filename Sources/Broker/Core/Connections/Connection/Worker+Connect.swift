@@ -118,7 +118,9 @@ extension Worker {
     /// Continues a CONNECT after the access rules have allowed the client to connect.
     func admitted(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
-        if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) { return }
+        if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) {
+            return
+        }
         if let resource = tenants.takeConnection(session, now: now) {
             refuseConnect(
                 session,

@@ -62,7 +62,8 @@ extension Worker {
     }
 
     private func recordMiss(
-        of tracker: TrackerRef, by receiver: FullQueueRule.Receiver, _ task: InsertTask, _ index: Int
+        of tracker: TrackerRef, by receiver: FullQueueRule.Receiver, _ task: InsertTask,
+        _ index: Int
     ) {
         let clientID = task.receivers[index]
         let key = SubscriberKey(task.tenant, clientID: clientID)

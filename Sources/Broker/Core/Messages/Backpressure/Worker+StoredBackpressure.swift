@@ -35,12 +35,16 @@ extension Worker {
             !progress.waits && clock.readTime >= routeLease.expiresAt
             && sendBuffer.versions.active >= .isolation
         terms.holdsWhenFull =
-            FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard) && progress.origin.canBeHeld(sessions)
+            FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard)
+            && progress.origin.canBeHeld(sessions)
         return terms
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
-    func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ receiver: FullQueueRule.Receiver, _ task: InsertTask) {
+    func delayPublish(
+        _ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ receiver: FullQueueRule.Receiver,
+        _ task: InsertTask
+    ) {
         let (publish, tenant) = (trackers[tracker], task.tenant)
         let policy = tenants.queuePolicy(tenant)
         let isForGroup = isolation.isEssential(task.returning, tenant, policy)
@@ -55,7 +59,8 @@ extension Worker {
         publish.pointee.remaining += 1
         isolation.plans.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
         let waitsWhileFull =
-            FullQueueRule.holds(policy.whenFull, receiver) && publish.pointee.origin.canBeHeld(sessions)
+            FullQueueRule.holds(policy.whenFull, receiver)
+            && publish.pointee.origin.canBeHeld(sessions)
         let deadline = policy.acknowledgementDeadline(from: now)
         storedBackpressure.delay(
             tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull, &timers,

@@ -57,12 +57,3 @@ extension AdminHandler {
             tenant: tenant.bytes, clientID: InboxKeys.publisherID(Array("api-\(number)".utf8)))
     }
 }
-
-extension AdminMessage {
-    /// A hash of the topic, the payload and all options, which is the same on every node.
-    package var fingerprint: UInt64 {
-        var writer = ByteWriter(capacity: 128 + payload.count)
-        encode(into: &writer)
-        return BucketHash.hash(writer.bytes)
-    }
-}

@@ -99,7 +99,9 @@ package struct EventReporter: ~Copyable {
     package mutating func listen(for wanted: EventMask) { queue.listen(for: wanted) }
 
     /// See `EventQueue.foldRepeats`.
-    package mutating func foldRepeats(keepsRoutine: Bool) { queue.foldRepeats(keepsRoutine: keepsRoutine) }
+    package mutating func foldRepeats(keepsRoutine: Bool) {
+        queue.foldRepeats(keepsRoutine: keepsRoutine)
+    }
 
     package var isEmpty: Bool { queue.isEmpty && platform.isEmpty }
 

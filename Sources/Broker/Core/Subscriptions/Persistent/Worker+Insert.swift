@@ -32,7 +32,8 @@ extension Worker {
         where treatments.contains(treatment) {
             terms.isAwaited = treatment != .isolated
             terms.holdsWhenFull =
-                FullQueueRule.holds(policy.whenFull, treatment) && progress.origin.canBeHeld(sessions)
+                FullQueueRule.holds(policy.whenFull, treatment)
+                && progress.origin.canBeHeld(sessions)
             let chosen = zip(receivers, treatments).filter { $1 == treatment }.map(\.0)
             store(&message, chosen, source, terms, &progress, returning: returned, round: round)
         }
