@@ -1,7 +1,7 @@
 # `make help` lists the everyday targets. Tests/targets.mk has the others, and `make help-all` lists them.
 #
-# All targets share one release build in .build. SwiftPM compiles everything again when a flag changes,
-# so build only through $(call build,PRODUCT) and $(BUILD_TESTS).
+# There is one release build in .build, and one incremental debug build in .build-debug. SwiftPM compiles everything
+# again when a flag changes, so build only through $(call build,PRODUCT), $(BUILD_TESTS) and $(COMPILE_DEBUG).
 
 SWIFT ?= swift
 # "dwarf" adds debug information, which makes the build slower.
@@ -21,6 +21,10 @@ PROGRAMS = $(or $(PREBUILT),.build/release)
 build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
 BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
+DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO) --disable-index-store
+COMPILE_DEBUG = LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build $(DEBUG)
+# The test targets of `make check`.
+TESTS ?= BrokerTests
 
 SWIFT_FILES = Package.swift Sources Tests Perf
 CONSOLE_FILES = Sources/Admin/Resources/Console
@@ -29,7 +33,7 @@ STAGE_SOURCES = Package.swift Sources CShims Perf Packaging Docs README.md CHANG
 INSTALL_SCRIPT = PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" Packaging/install.sh
 
 .DEFAULT_GOAL := test
-.PHONY: run build test format lint docs bench install deb ci help help-all
+.PHONY: run dev check build test format lint docs bench install deb ci help help-all
 
 run: deps ## build and start a broker on loopback [ARGS="--flag …"]
 	$(call build,apus)
@@ -42,6 +46,14 @@ build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INF
 test: deps ## build and run the Swift tests [FILTER=Name]
 	$(BUILD_TESTS)
 	$(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
+
+dev: deps ## like `run`, but unoptimized, and rebuilt in seconds [ARGS="--flag …"]
+	$(COMPILE_DEBUG) --product apus
+	.build-debug/debug/apus serve $(ARGS)
+
+check: deps ## run some test targets, unoptimized, and rebuilt in seconds [TESTS="KVTests Tidy"] [FILTER=Name]
+	APUS_TESTS="$(TESTS)" $(COMPILE_DEBUG) --build-tests
+	APUS_TESTS="$(TESTS)" $(SWIFT) test $(DEBUG) --skip-build $(if $(FILTER),--filter $(FILTER))
 
 format: ## format the Swift files
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)

@@ -7,11 +7,13 @@ import signal
 import sys
 import time
 import traceback
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
 from typing import NoReturn
+
+import skips
 
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 STOP_SIGNALS = [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]
@@ -156,8 +158,8 @@ class Runner:
     A predecessor that is not in the list counts as passed. A failure stops only the steps that need the failed one.
     """
 
-    def __init__(self, steps: Sequence[Step], logs: Path) -> None:
-        self.waiting, self.logs = list(steps), logs
+    def __init__(self, steps: Sequence[Step], logs: Path, on_result: Callable[[Result], None] = lambda _: None) -> None:
+        self.waiting, self.logs, self.on_result = list(steps), logs, on_result
         self.names = {step.name for step in steps}
         self.running: dict[int, Running] = {}
         self.results: dict[str, Result] = {}
@@ -230,8 +232,10 @@ class Runner:
         with open(one.report) as report:
             problem = report.read() or ("its supervisor failed" if status else "")
         output = self.log(one.step).read_text(errors="replace")
+        problem = problem or skips.problem(one.step.name, output)
         seconds = self.elapsed - one.start
         self.results[one.step.name] = Result(
             one.step, problem, output, one.start, seconds, usage.ru_utime + usage.ru_stime)
+        self.on_result(self.results[one.step.name])
         sys.stdout.write(f"\n----- {one.step.name} -----\n{output.rstrip()}\n")
         self.say(f"{'FAILED' if problem else 'passed'} {one.step.name} in {clock(seconds)} {problem}".rstrip())

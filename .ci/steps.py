@@ -5,17 +5,22 @@
     .ci/run lint soak               these steps, and the builds that they need
     .ci/run end-to-end/jwt          one end-to-end file; `end-to-end` names them all
     .ci/run --only soak             this step alone, with the programs of the last run
+    .ci/nightly --resume            the steps that have not passed yet, with the same seeds
+    .ci/nightly --seed N fuzz-all   a step with the seeds of an earlier night
 
 Each step's output is printed when the step ends. While it runs, the output is in .build-ci/logs.
 """
 
 import argparse
+import datetime
 import os
 import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import skips
+from progress import Progress, source_state
 from runner import Lane, Result, Runner, Step, clock
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -25,7 +30,7 @@ PROGRAMS = ".build-ci/programs"
 # These variables would make a step check less than its name says.
 NARROWING_VARIABLES = [
     "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
-    "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS",
+    "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS", "TESTS", "SEED", "SEEDS", "NODES", "EACH",
 ]
 
 # The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.
@@ -36,11 +41,8 @@ BACKGROUND = Lane("background", width=2, niceness=19)
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)
 
-# The lines of Swift Testing, of unittest, and of our scripts. The first two also print test names.
-SKIP = re.compile(r"""^\W*(Test|Suite) .* skipped(: ".*"|\.)$|(^|\.\.\. )skipped ['"]|^(\S+: )?skipped: """)
 FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED)\b|BROKEN|SURVIVED")
 SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
-ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 EXCERPT_LINES = 20
 
 
@@ -57,7 +59,7 @@ def ci_steps() -> list[Step]:
         return Step(name, command, SYSTEM, 15, needs=["build-apus"])
 
     copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
-    files = sorted((ROOT / "Tests/System/EndToEnd").glob("test_*.py"))
+    files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py") if file.stem != "test_fleet")
     # The longest come first, so that the last ones end together.
     system_tests = [
         system("cluster-slice"),
@@ -67,32 +69,50 @@ def ci_steps() -> list[Step]:
         system("soak", "ARGS='2 5'"),
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
-    return [
+    # These tests also need apus-perf and apus-bench.
+    fleet = "make end-to-end PREBUILT=.build/release FILTER=test_fleet.py"
+    steps = [
         setup("mosquitto", "connectors", "haproxy", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
+        Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"]),
         Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
+        Step("end-to-end/fleet", fleet, SYSTEM, 15, needs=["build-tests"]),
         Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
-        Step("bench-check", "make bench-check PREBUILT=.build/release", BACKGROUND, 30, needs=["build-tests"]),
+        Step("bench-check/instructions", "make bench-instructions PREBUILT=.build/release", BACKGROUND, 30,
+             needs=["build-tests"]),
         Step("stage", "make stage PREBUILT=.build/release", BUILD, 15, needs=["build-tests"]),
-        # The Swift tests use every core at normal priority, which would make the system tests time out.
-        Step("test", "make test", SERIAL, 30, needs=["build-tests"], after=[one.name for one in system_tests]),
     ]
+    # The Swift tests use every core at normal priority, which would make the system tests time out.
+    timed = [one.name for one in steps if one.lane == SYSTEM]
+    steps.append(Step("test", "make test", SERIAL, 30, needs=["build-tests"], after=timed))
+    # Other work would add wake-ups.
+    wakeups = f"make bench-wakeups PREBUILT={PROGRAMS}"
+    return [*steps, Step("bench-check/wakeups", wakeups, SERIAL, 10, ["build-apus"], [one.name for one in steps])]
 
 
-def nightly_steps() -> list[Step]:
+def first_seed(day: datetime.date) -> int:
+    """Each day has 10,000 seeds of its own."""
+    return int(f"{day:%y%m%d}") * 10_000
+
+
+def nightly_steps(seed: int) -> list[Step]:
     """One step at a time: several of them measure time or memory, and most need SwiftPM."""
     minutes = {
+        f"simulate-sessions SEED={seed} COUNT=500": 60, f"simulate-cluster SEED={seed} SEEDS=300": 180,
+        f"simulate-ranges SEED={seed} COUNT=200": 60, f"simulate-groups SEED={seed} COUNT=1000": 60,
+        f"simulate-gossip SEED={seed} COUNT=100": 60, f"fuzz-all SEED={seed}": 60, "fuzz-api": 60, "sanitize": 360,
+        f"cluster-test SEEDS={seed}": 60, "bad-input": 30, "clients": 30,
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
         "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
         "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30,
     }
     return [
-        setup("cluster"),
+        setup("cluster", "mosquitto"),
         Step("build", "make build", SERIAL, 60, needs=["setup"]),
-        *(Step(target, f"make {target}", SERIAL, limit, needs=["build"]) for target, limit in minutes.items()),
+        *(Step(words.split()[0], f"make {words}", SERIAL, limit, needs=["build"]) for words, limit in minutes.items()),
     ]
 
 
@@ -111,11 +131,7 @@ def select(steps: Sequence[Step], names: Sequence[str], with_needs: bool) -> lis
 
 
 def lines(result: Result) -> list[str]:
-    return ESCAPE_SEQUENCE.sub("", result.output).splitlines()
-
-
-def skips(result: Result) -> list[str]:
-    return [line.strip() for line in lines(result) if SKIP.search(line)]
+    return skips.lines(result.output)
 
 
 def report(results: Sequence[Result], seconds: float) -> list[str]:
@@ -125,7 +141,7 @@ def report(results: Sequence[Result], seconds: float) -> list[str]:
         times = ["", "", ""] if one.start is None else map(clock, [one.start, one.seconds, one.cpu_seconds])
         text.append(f"{one.step.name:<38}{''.join(f'{time:>7}' for time in times)}  {one.problem or 'passed'}")
     text.append(f"{'Total':<45}{clock(seconds):>7}{clock(sum(one.cpu_seconds for one in results)):>7}")
-    skipped = [f"  {one.step.name}: {line}" for one in results for line in skips(one)]
+    skipped = [f"  {one.step.name}: {line}" for one in results for line in skips.found(one.output)]
     text += ["", f"Skipped: {len(skipped)}", *skipped, ""]
     failed = [one for one in results if one.problem and one.start is not None]
     for one in failed:
@@ -150,11 +166,24 @@ def main() -> int:
     parser.add_argument("steps", nargs="*", metavar="STEP")
     parser.add_argument("--only", action="store_true", help="do not run the steps that the named ones need")
     parser.add_argument("--list", action="store_true", help="print the steps instead of running them")
+    parser.add_argument("--resume", action="store_true", help="leave out the steps that passed with the same sources")
+    parser.add_argument("--seed", type=int, help="the first seed of the nightly steps; by default it follows the date")
     arguments = parser.parse_args(sys.argv[2:])
+    if arguments.seed is not None and (arguments.resume or not 0 < arguments.seed < 1 << 62):
+        parser.error("--seed needs a number from 1 to 2^62, and cannot be combined with --resume")
+    seed = arguments.seed or first_seed(datetime.date.today())
+    progress = Progress(LOGS.parent / f"{suite}.json", source_state(ROOT), seed)
+    # A run of single steps adds to the saved run, and a whole run replaces it.
+    if (arguments.resume or arguments.steps) and not progress.load() and arguments.resume:
+        print("There is no earlier run of these sources, so every step runs.")
+    seed = progress.seed if arguments.resume else seed
     try:
-        steps = select({"run": ci_steps, "nightly": nightly_steps}[suite](), arguments.steps, not arguments.only)
+        steps = select(ci_steps() if suite == "run" else nightly_steps(seed), arguments.steps, not arguments.only)
     except ValueError as error:
         parser.error(str(error))
+    if arguments.resume and progress.passed:
+        print(f"Passed earlier: {', '.join(sorted(progress.passed))}")
+        steps = [step for step in steps if step.name not in progress.passed]
     if arguments.list:
         print("\n".join(f"{step.name:<38}{step.command}" for step in steps))
         return 0
@@ -162,7 +191,9 @@ def main() -> int:
     for name in NARROWING_VARIABLES:
         os.environ.pop(name, None)
     os.environ.update(CI="true", PWD=str(ROOT), PYTHONUNBUFFERED="1")
-    runner = Runner(steps, LOGS)
+    if suite == "nightly":
+        print(f"First seed: {seed}")
+    runner = Runner(steps, LOGS, progress.record)
     results = runner.run()
     print("\n".join(report(results, runner.elapsed)))
     return 1 if any(one.problem for one in results) else 0

@@ -7,7 +7,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import skips
 import steps
+from progress import Progress
 from runner import STOP_SIGNALS, Lane, Result, Runner, Step
 
 WIDE = Lane("wide", width=4)
@@ -36,6 +38,24 @@ class RunnerTests(unittest.TestCase):
     def test_a_failure_in_a_list_or_a_pipeline_fails_the_step(self) -> None:
         problems = self.problems(Step("a", "false; true", WIDE, 5), Step("b", "false | true", WIDE, 5))
         self.assertEqual(problems, ["exit status 1"] * 2)
+
+    def test_a_skip_fails_unless_it_is_allowed_for_that_step(self) -> None:
+        allowed = f"skipped: {skips.RAFT_SCRIPTS}"
+        problems = self.problems(
+            Step("test", f"echo {allowed}", WIDE, 5), Step("soak", f"echo {allowed}", WIDE, 5),
+            Step("sanitize", f"echo {allowed}; echo skipped: no root", WIDE, 5))
+        self.assertEqual(problems, ["", f"unexpected skip: {allowed}", "unexpected skip: skipped: no root"])
+
+    def test_passed_steps_and_the_seed_are_remembered_for_the_same_sources(self) -> None:
+        file = self.folder / "progress.json"
+        listed = [Step("a", "true", WIDE, 5), Step("b", "false", WIDE, 5), Step("c", "true", WIDE, 5, needs=["b"])]
+        with contextlib.redirect_stdout(io.StringIO()):
+            Runner(listed, self.folder, Progress(file, "sources", 7).record).run()
+        resumed = Progress(file, "sources", 8)
+        self.assertEqual((resumed.load(), resumed.passed, resumed.seed), (True, {"a"}, 7))
+        self.assertFalse(Progress(file, "edited", 8).load())
+        file.write_text("[")
+        self.assertFalse(resumed.load())
 
     def test_a_step_ends_at_its_time_limit(self) -> None:
         self.assertEqual(self.problems(Step("a", "sleep 600", WIDE, 0.001)), ["not finished within 0.001 minutes"])
@@ -70,13 +90,14 @@ class ReportTests(unittest.TestCase):
             "skipped 'no Helm'",
             "README.md: skipped: cannot create a network namespace",
             "skipped: the soak with io_uring",
+            "paho-c                 skipped: a C compiler is missing",
         ]
         others = [
             '◇ Test "an unknown field is skipped" started.',
             '✔ Test "skipped: nothing" passed after 0.1 seconds.',
             "test_counted_as_skipped (test_trace.Tests.test_counted_as_skipped) ... ok",
         ]
-        self.assertEqual(steps.skips(self.result("a", "\n".join(skipped + others))), skipped)
+        self.assertEqual(skips.found("\n".join(skipped + others)), skipped)
 
     def test_the_report_names_the_failure_before_the_swift_summary(self) -> None:
         summary = "✔ Test run with 7 tests in 2 suites passed after 1.0 seconds."
@@ -84,7 +105,7 @@ class ReportTests(unittest.TestCase):
         self.assertEqual(report[-2:], ["FAILED: soak. The next line counts only the Swift tests.", summary])
 
     def test_every_predecessor_is_listed_before_its_step(self) -> None:
-        for listed in [steps.ci_steps(), steps.nightly_steps()]:
+        for listed in [steps.ci_steps(), steps.nightly_steps(1)]:
             for index, step in enumerate(listed):
                 self.assertLessEqual({*step.needs, *step.after}, {one.name for one in listed[:index]})
 

@@ -53,6 +53,8 @@ else
     need_command strip binutils
     need_command mosquitto_pub mosquitto-clients
     need_command python3 python3
+    need_command /usr/bin/curl curl
+    need_command openssl openssl
 fi
 
 if [ "${1:-}" = "--connectors" ]; then

@@ -63,5 +63,10 @@ install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packagi
     cat "$repository/Sources/Admin/Resources/Console/vendor/LICENSE"
 } >"$share/doc/apus/THIRD-PARTY-NOTICES"
 
+# Package.swift allows newer versions, so a release can be rebuilt only with this list.
+for checkout in "$checkouts"/*/; do
+    echo "$(basename "$checkout") $(git -C "$checkout" describe --tags --always)"
+done >"$share/doc/apus/SWIFT-PACKAGES"
+
 rm -rf "$target"
 mv "$stage" "$target"

@@ -123,6 +123,9 @@ def write_page(results: Results, page: pathlib.Path) -> None:
 
 def publish(results: Results) -> None:
     """Rows that were not measured keep their published results only if those are of the same commit."""
+    commit = results.conditions.get("Commit", "unknown")
+    if commit == "unknown" or commit.endswith("-dirty"):
+        sys.exit(f"not published: the results are of '{commit}'; commit your changes and measure again")
     published, results = Results.read(PUBLISHED), results.without_baseline()
     if published.conditions.get("Commit") != results.conditions.get("Commit"):
         published = Results()

@@ -53,9 +53,10 @@ install-test: ## run `make install` in a new clone, delete the clone, and use th
 
 ##@ Further tests
 
-core: deps ## run the tests of the modules up to Broker [FILTER=Name]
-	$(BUILD_TESTS)
-	$(RUN_TESTS) --skip '^(Admin|Integrations|ApusKit|apus|Perf)Tests\.' $(if $(FILTER),--filter $(FILTER))
+# Without Swift packages, the manifest differs, but the flags do not: the modules in .build are reused.
+core: deps ## build and test only the modules that need no Swift package [FILTER=Name]
+	APUS_CORE=1 $(BUILD_TESTS)
+	APUS_CORE=1 $(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
 
 conformance: deps ## run the conformance tests on both pollers, with faults, on disk and on three nodes
 	$(BUILD_TESTS)
@@ -64,6 +65,7 @@ conformance: deps ## run the conformance tests on both pollers, with faults, on 
 compatibility: deps ## check the data directories, backups and interfaces of all releases
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
+	APUS_BINARY=$(PROGRAMS)/apus python3 -B -m unittest discover --start-directory Tests/System/Compatibility
 
 end-to-end: deps .build-python/installed ## test the binary with Tests/System/EndToEnd [FILTER=test_name.py]
 	$(call build,apus)
@@ -156,6 +158,12 @@ fuzz: deps ## run one fuzz target (TARGET=name) [SEED=n]
 	$(call build,fuzz)
 	$(PROGRAMS)/fuzz $(TARGET) $(SEED)
 
+.PHONY: fuzz-all bench-instructions bench-wakeups
+fuzz-all: deps ## run every fuzz target [EACH=seconds] [SEED=n]
+	$(call build,fuzz)
+	targets=$$($(PROGRAMS)/fuzz | sed -n 's/^  \([^:]*\):.*/\1/p'); [ -n "$$targets" ] && \
+		for target in $$targets; do $(PROGRAMS)/fuzz $$target $(or $(SEED),random) $(or $(EACH),60) || exit 1; done
+
 FILE_READERS = rules mosquitto-acl bans passwords api-keys
 
 fuzz-files: deps ## fuzz the parsers of rule, ban, password and key files [EACH=seconds] [SEED=n]
@@ -172,13 +180,21 @@ data: ## store data directories and golden bytes for the tests of later releases
 interface: deps ## list the interface of a release for the tests of later releases (VERSION=x.y.z)
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus --record-interface "$(VERSION)"
+	python3 -B Tests/System/Compatibility/declarations.py Sources "$(VERSION)"
 
 ##@ Benchmarks
 
 bench-check: ## fail if an operation costs more than its ceiling of instructions, wake-ups or system calls
+	$(MAKE) bench-instructions
+	$(MAKE) bench-wakeups
+
+bench-instructions: ## the part of bench-check that may run beside other work
 	@Packaging/install-deps.sh --bench
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench check
+
+bench-wakeups: ## the part of bench-check that needs an idle machine
+	@Packaging/install-deps.sh --bench
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_wakeups.py
 
@@ -226,14 +242,14 @@ digests: deps ## print the digest of each simulated seed, to check a refactoring
 
 # With a folder of its own, this build can run beside a release build.
 debug-seeds: deps ## simulate a few seeds in a debug build, which checks for overlapping access
-	$(SWIFT) build -debug-info-format $(DEBUG_INFO) --build-path .build-debug --product simulate
+	$(COMPILE_DEBUG) --product simulate
 	.build-debug/debug/simulate 1 3
 	.build-debug/debug/simulate cluster 1 1 3 3000
 	.build-debug/debug/simulate outages 1 3
 
-simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n]
+simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n] [COUNT=n]
 	$(call build,simulate)
-	$(PROGRAMS)/simulate $(SEED)
+	$(PROGRAMS)/simulate $(SEED) $(COUNT)
 
 simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n] [SEED=first]
 	$(call build,simulate)

@@ -50,7 +50,7 @@ class Run:
 
     def run(self):
         options = self.options
-        mqload = options.mqload and find_mqload(self.work)
+        mqload = options.mqload and find_mqload()
         if options.mqload and not mqload:
             print("skipped: the additional load, because mqload is neither on the PATH nor named by MQLOAD")
         with contextlib.ExitStack() as stack:

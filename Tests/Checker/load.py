@@ -4,14 +4,13 @@ import collections
 import itertools
 import json
 import os
-import pathlib
 import re
 import shutil
 import subprocess
 import threading
 import time
 
-from nodes import HERE, await_that
+from nodes import await_that
 
 RUN_SECONDS_MAX = 90
 # Arguments, and the field of the result that counts deliveries.
@@ -44,17 +43,9 @@ def is_only_held(result):
         and not any(result[name] for name in faults.split()))
 
 
-def find_mqload(work):
-    """$MQLOAD, or on the PATH, or built from $APUS_SHARED/mqload; else None."""
-    found = os.environ.get("MQLOAD") or shutil.which("mqload")
-    source = pathlib.Path(os.environ.get("APUS_SHARED", HERE.parents[2] / "shared")) / "mqload"
-    if found or not source.is_dir():
-        return found
-    (work / "mqload").mkdir()
-    for name in ("Makefile", "mqload.c"):
-        shutil.copy(source / name, work / "mqload")
-    subprocess.run(["make", "-s", "-C", work / "mqload", "mqload"], check=True)
-    return work / "mqload" / "mqload"
+def find_mqload():
+    """$MQLOAD, or on the PATH; else None."""
+    return os.environ.get("MQLOAD") or shutil.which("mqload")
 
 
 class Load:

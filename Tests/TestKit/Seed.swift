@@ -31,7 +31,7 @@ package struct Seed: Hashable, Sendable, CustomStringConvertible {
 
     package var description: String {
         let module = test.split(separator: "/").first ?? ""
-        return "seed \(value) (APUS_SEED=\(value) swift test --filter \(module))"
+        return "seed \(value) (APUS_SEED=\(value) make check TESTS=\(module))"
     }
 
     private static func number(_ name: String) -> UInt64? {

@@ -15,7 +15,7 @@ struct TestKitTests {
     @Test("a seed's description is its replay command")
     func seedDescribesReplay() {
         let seed = Seed(77, test: "KVTests/RangeTests.swift")
-        #expect(seed.description == "seed 77 (APUS_SEED=77 swift test --filter KVTests)")
+        #expect(seed.description == "seed 77 (APUS_SEED=77 make check TESTS=KVTests)")
     }
 
     @Test("a temporary directory is removed when it is deinitialized")

@@ -50,7 +50,9 @@ final class PaperGroup {
     func terms(_ number: Int) -> [UInt64] { log(number).map(\.term) }
 
     /// The in-flight messages of one kind.
-    func sent(_ kind: RaftMessageKind) -> [RaftMessage] { script.messages.filter { $0.kind == kind } }
+    func sent(_ kind: RaftMessageKind) -> [RaftMessage] {
+        script.messages.filter { $0.kind == kind }
+    }
 }
 
 /// A message between two replicas.

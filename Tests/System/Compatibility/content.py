@@ -129,3 +129,14 @@ def drain(nodes):
             client.disconnect()
             result[f"{tenant} {session['clientID']}"] = summary(messages)
     return result
+
+
+def resume_copying_sink(node):
+    """Returns the payloads that the sink `copy` publishes to each topic."""
+    result = {}
+    with mqtt_client.Client(node.listeners["tcp"], "copy-reader", timeout=PATIENCE_SECONDS) as client:
+        client.subscribe("copied/#")
+        node.change("POST", "/sinks/copy/resume")
+        for message in (client.receive() for _ in range(50)):
+            result[message.topic] = f"{result.get(message.topic, '')} {message.payload.decode()}".strip()
+    return result

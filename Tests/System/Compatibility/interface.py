@@ -1,7 +1,7 @@
 """Checks that the interface of a release still exists, and lists the interface of a new one.
 
-Each file in Interfaces lists one release: its commands, flags, options, routes, JSON fields and metrics, and the
-targets and variables of its Makefile. Those files never change.
+Each file in Interfaces lists one release: its commands, flags, options, routes, statuses, JSON fields and metrics, and
+the targets and variables of its Makefile. Those files never change.
 """
 
 import functools
@@ -79,6 +79,8 @@ class Interface:
             *(f"option {name.removeprefix('listeners.tcp.')}" for name in leaves | settings.keys()),
             *(f"route {method} {path}" for path, item in self.openapi["paths"].items() for method in METHODS & {*item}),
             *(f"field {path} {keys}" for path in paths for keys in field_paths(self.response(path))),
+            *(f"status {method} {path} {code}" for path, item in self.openapi["paths"].items()
+              for method in METHODS & {*item} for code in item[method]["responses"]),
             *(f"metric {name}" for name in self.metrics),
             *(f"target {name}" for name in make_targets()),
             *(f"variable {name}" for name in helped),
@@ -134,6 +136,9 @@ class Interface:
 
     def has_route(self, method, path):
         return method in self.openapi["paths"].get(path, {})
+
+    def has_status(self, method, path, code):
+        return self.has_route(method, path) and code in self.openapi["paths"][path][method]["responses"]
 
     def has_field(self, path, *keys):
         if keys[-1] in OPTIONAL_FIELDS:

@@ -13,6 +13,7 @@ The folders differ as follows:
 - format-1 is from 5f030c5.
 - 02dc78f8 is from 0.4.0. It adds the tenant `plant` with a setting, the user `ann` (password `pw-ann`), rules that
   allow only `devices/%u/#`, and a ban of the client `pump-7`. backup.tar.xz is a backup of the three nodes.
+- a44ef866 is from 0.5.0. It also has the paused sink `copy`, which republishes 50 messages to `copied/0` to `copied/4`.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
@@ -46,7 +47,8 @@ from interface import Interface  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
-PLANT_RELEASE = HERE / "02dc78f8"
+SINK_RELEASE = HERE / "a44ef866"
+PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE]
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
@@ -91,11 +93,13 @@ def steps(cluster, release):
     yield "drained", content.drain(nodes)
     if format3.is_in(release):
         yield "sink", format3.drain(nodes[0])
+    if release == SINK_RELEASE:
+        yield "sink", content.resume_copying_sink(nodes[0])
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")
 
 
 def has_logins(release):
-    return release == PLANT_RELEASE or format3.is_in(release)
+    return release in PLANT_RELEASES or format3.is_in(release)
 
 
 def access_steps(cluster, release):
@@ -113,7 +117,7 @@ def inspect(nodes, step, release):
     wait_until(
         lambda: len({tuple(node.metric(name) for name in content.TOTALS) for node in nodes}) == 1,
         "all nodes report the same totals")
-    tenant = {FIRST_RELEASE: None, PLANT_RELEASE: "plant"}.get(release, content.CONFIGURED_TENANT)
+    tenant = "plant" if release in PLANT_RELEASES else None if release == FIRST_RELEASE else content.CONFIGURED_TENANT
     for node in nodes:
         yield step, content.inspect(node) | (content.inspect_configuration(node, tenant) if tenant else {})
 
@@ -143,8 +147,8 @@ def check(cluster, release, name, expected):
     wanted = NEWEST_FORMAT if is_new_cluster else (cluster.nodes[0].data / "format").read_text()
     compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
-    # The later lists have fields of the tenant `plant`, which only one release's data has.
-    lists = sorted(INTERFACES.glob("*.json")) if release == PLANT_RELEASE else [INTERFACES / "5f030c5.json"]
+    # The later lists have fields of the tenant `plant` and of a sink, which only one release's data has.
+    lists = sorted(INTERFACES.glob("*.json")) if release == SINK_RELEASE else [INTERFACES / "5f030c5.json"]
     check_interface(cluster.nodes[0], name, lists)
     if has_logins(release):
         compare(access_steps(cluster, release), name, expected)
@@ -197,11 +201,11 @@ def check_release(release, binary, is_isolated, is_recording):
 
 def record_interface(version, binary, is_isolated):
     earlier = {entry for file in INTERFACES.glob("*.json") for entry in json.loads(file.read_text())}
-    with unpacked(PLANT_RELEASE / "single.tar.xz", binary, is_isolated) as cluster:
+    with unpacked(SINK_RELEASE / "single.tar.xz", binary, is_isolated) as cluster:
         if not cluster:
             raise Failure(PORT_IN_USE)
         # The list describes the responses in the state in which `check` reads them.
-        dict(steps(cluster, PLANT_RELEASE))
+        dict(steps(cluster, SINK_RELEASE))
         entries = Interface(cluster.nodes[0]).entries(earlier)
     # Mode "x" refuses to replace the list of a release.
     with open(INTERFACES / f"{version}.json", "x") as file:
@@ -225,7 +229,7 @@ def main():
     elif arguments.record:
         check_release(arguments.record.resolve(), binary, is_isolated, is_recording=True)
     else:
-        for release in [PLANT_RELEASE, *sorted(HERE.glob("format-*"))]:
+        for release in [*PLANT_RELEASES, *sorted(HERE.glob("format-*"))]:
             check_release(release, binary, is_isolated, is_recording=False)
 
 

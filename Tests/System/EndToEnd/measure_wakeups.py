@@ -4,8 +4,7 @@ One QoS 1 message at a time goes to a persistent session, and is counted on all 
 again. Timers, preemption and slow syncs disturb single messages, so a result is a lower quartile.
 
 A row passes with its first round within the ceiling. Slow messages rightly cost more: they meet timers, and a leader
-sends them to all followers. A row therefore fails only on the counts of quick messages, and is skipped if the machine
-is too crowded to produce them.
+sends them to all followers. Run it on an idle machine: a row that has measured too few quick messages fails.
 """
 
 import contextlib
@@ -100,8 +99,8 @@ def is_within(title: str, ceiling: int, deliver: Callable[[], float], total: Cal
             break
     else:
         if len(quick) < MESSAGES:
-            print(f"skipped: {title}, because the machine is too slow or too crowded", flush=True)
-            return True
+            print(f"FAILED: {title}: not within {ceiling}, and messages are slow; is the machine idle?", flush=True)
+            return False
         result = quartile(quick)
     print(f"{title}: {result}, ceiling {ceiling}" + ("" if result <= ceiling else "  FAILED"), flush=True)
     return result <= ceiling
@@ -153,7 +152,7 @@ def main() -> int:
             results.extend(check(poller, count))
         except Unavailable as reason:
             print(f"skipped: counts with {poller} on {count} node(s), because {reason}")
-    return 0 if all(results) else 1
+    return 0 if results and all(results) else 1
 
 
 if __name__ == "__main__":
