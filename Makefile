@@ -21,7 +21,7 @@ PROGRAMS = $(or $(PREBUILT),.build/release)
 build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
 BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
-DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO) --disable-index-store
+DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO)
 COMPILE_DEBUG = LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build $(DEBUG)
 # The test targets of `make check`.
 TESTS ?= BrokerTests

@@ -89,26 +89,25 @@ var targets: [Target] = [
     module("Raft", ["Base"]),
     module("EventLoops", ["Base", "CLinux", "COpenSSL"]),
     module("Cluster", ["Base", "EventLoops"]),
-    module("RangeModel", ["Base", "Raft"]),
-    module("KV", ["Base", "Raft", "EventLoops", "Cluster", "RangeModel", "CRocksDB"]),
-    module("Dist", ["Base", "MQTT", "RangeModel"]),
-    module("Inbox", ["Base", "MQTT", "RangeModel"]),
-    module("Retain", ["Base", "MQTT", "RangeModel"]),
-    module("Policy", ["Base", "MQTT", "RangeModel", "CCrypt"]),
-    module("NodeAPI", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Policy"]),
-    module("NodeSetup", ["Base", "RangeModel", "Policy"]),
-    module("Backups", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy"]),
+    module("KV", ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
+    module("Dist", ["Base", "MQTT", "KV"]),
+    module("Inbox", ["Base", "MQTT", "KV"]),
+    module("Retain", ["Base", "MQTT", "KV"]),
+    module("Policy", ["Base", "MQTT", "KV", "CCrypt"]),
+    module("NodeAPI", ["Base", "MQTT", "KV", "Inbox", "Policy"]),
+    module("NodeSetup", ["Base", "KV", "Policy"]),
+    module("Backups", ["Base", "MQTT", "KV", "Inbox", "Retain", "Policy"]),
     module("NodeServices", ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
     module(
         "Broker",
         [
-            "Base", "MQTT", "Cluster", "RangeModel", "KV", "Dist", "Inbox", "Retain", "Policy",
+            "Base", "MQTT", "Cluster", "KV", "Dist", "Inbox", "Retain", "Policy",
             "NodeAPI",
         ]),
     module(
         "NodeRuntime",
         [
-            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "RangeModel", "KV", "Dist",
+            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist",
             "Inbox", "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker",
             "NodeServices",
         ]),
@@ -146,32 +145,32 @@ var targets: [Target] = [
         ["Base", "EventLoops", "Cluster", "GossipSimulation", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
     .target(
-        name: "RangeSimulation", dependencies: ["Base", "RangeModel", "KV"],
+        name: "RangeSimulation", dependencies: ["Base", "KV"],
         path: "Tests/Simulation/Ranges/Net",
         swiftSettings: sourceSettings),
     tests(
-        "KVTests", ["Base", "Raft", "Cluster", "RangeModel", "KV", "RangeSimulation", "TestKit"],
+        "KVTests", ["Base", "Raft", "Cluster", "KV", "RangeSimulation", "TestKit"],
         resources: [.copy("Transcripts")]),
     tests(
-        "StorageTests", ["Base", "EventLoops", "RangeModel", "KV", "RangeSimulation", "TestKit"]),
-    tests("DistTests", ["Base", "MQTT", "RangeModel", "Dist", "TestKit"]),
-    tests("InboxTests", ["Base", "MQTT", "RangeModel", "KV", "Inbox", "TestKit"]),
-    tests("RetainTests", ["Base", "MQTT", "RangeModel", "Retain", "TestKit"]),
+        "StorageTests", ["Base", "EventLoops", "KV", "RangeSimulation", "TestKit"]),
+    tests("DistTests", ["Base", "MQTT", "KV", "Dist", "TestKit"]),
+    tests("InboxTests", ["Base", "MQTT", "KV", "Inbox", "TestKit"]),
+    tests("RetainTests", ["Base", "MQTT", "KV", "Retain", "TestKit"]),
     tests(
         "PolicyTests",
-        ["Base", "MQTT", "RangeModel", "KV", "Policy", "NodeSetup", "Broker", "TestKit"] + fuzzing,
+        ["Base", "MQTT", "KV", "Policy", "NodeSetup", "Broker", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
     .target(
         name: "Simulation",
         dependencies: [
-            "Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
+            "Base", "MQTT", "KV", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
             "Broker", "NodeRuntime", "SinkRuntime", "RangeSimulation",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(
         "BrokerTests",
         [
-            "Base", "MQTT", "WebSocket", "EventLoops", "RangeModel", "KV", "Dist", "Inbox",
+            "Base", "MQTT", "WebSocket", "EventLoops", "KV", "Dist", "Inbox",
             "Retain", "Policy", "NodeAPI", "NodeSetup", "Sinks", "Broker", "NodeServices",
             "NodeRuntime", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
@@ -212,7 +211,7 @@ var targets: [Target] = [
     tool(
         "apus-bench", path: "Perf/Micro",
         [
-            "Base", "MQTT", "Raft", "EventLoops", "Cluster", "RangeModel", "KV", "Dist", "Policy",
+            "Base", "MQTT", "Raft", "EventLoops", "Cluster", "KV", "Dist", "Policy",
             "NodeAPI", "NodeSetup", "Broker", "NodeRuntime", "CMallocCount",
         ]),
     .target(
@@ -246,7 +245,7 @@ if !coreOnly {
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "EventLoops", "RangeModel", "KV", "Policy", "NodeAPI", "NodeSetup",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
                 "Backups", "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),

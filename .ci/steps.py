@@ -8,6 +8,7 @@
     .ci/nightly --resume            the steps that have not passed yet, with the same seeds
     .ci/nightly --seed N fuzz-all   a step with the seeds of an earlier night
 
+`.ci/nightly` runs the long checks: simulators with new seeds, fuzzers, sanitizers, mutants and fault tests.
 Each step's output is printed when the step ends. While it runs, the output is in .build-ci/logs.
 """
 

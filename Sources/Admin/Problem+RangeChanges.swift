@@ -1,7 +1,6 @@
 import Base
 import KV
 import NodeAPI
-import RangeModel
 
 /// Errors of splits and leadership transfers.
 extension Problem {

@@ -12,7 +12,10 @@ package struct CtlReport {
     /// Whether the command asked for a change that had no effect.
     var isUnchanged = false
 
-    package init(json: JSONValue, text: String, notes: [String] = [], raw: [UInt8]? = nil, isUnchanged: Bool = false) {
+    package init(
+        json: JSONValue, text: String, notes: [String] = [], raw: [UInt8]? = nil,
+        isUnchanged: Bool = false
+    ) {
         self.json = json
         self.text = text
         self.notes = notes

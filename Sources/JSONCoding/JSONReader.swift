@@ -7,7 +7,9 @@ package struct JSONError: Error, Equatable, CustomStringConvertible {
     init(_ problem: String, offset: Int) { description = "\(problem), at byte \(offset)" }
 
     /// An error of `JSONDecoder` carries no reason.
-    package init(_ error: any Error) { description = (error as? JSONError)?.description ?? "invalid JSON" }
+    package init(_ error: any Error) {
+        description = (error as? JSONError)?.description ?? "invalid JSON"
+    }
 }
 
 /// Decodes JSON with `JSONDecoder`, after `JSONStructure` has accepted it.
@@ -20,7 +22,9 @@ package enum JSONReader {
         }
     }
 
-    package static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws -> Value {
+    package static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws
+        -> Value
+    {
         // RFC 8259, 8.1 lets a parser ignore a byte order mark.
         let text = bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
         try JSONStructure.check(text)

@@ -39,7 +39,7 @@ extension AdminRig {
         }
         let service = SinkService(environment)
         try service.start()
-        service.nodeStarted(node.handle)
+        service.nodeStarted()
         return service
     }
 }

@@ -1,6 +1,6 @@
 import Base
 import Dist
-import RangeModel
+import KV
 import Testing
 
 @Suite("Invalidation of plans that came from another node")

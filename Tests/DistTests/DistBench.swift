@@ -1,6 +1,6 @@
 import Base
 import Dist
-import RangeModel
+import KV
 import TestKit
 import Testing
 

@@ -1,6 +1,6 @@
 import Base
 import Dist
-import RangeModel
+import KV
 import Testing
 
 /// A route cache on the same worker as its ranges. Matches are direct calls. Patches arrive later,

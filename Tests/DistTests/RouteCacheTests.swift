@@ -1,6 +1,6 @@
 import Base
 import Dist
-import RangeModel
+import KV
 import Testing
 
 /// A worker's route cache and two ranges. The test delivers the messages between them one at a

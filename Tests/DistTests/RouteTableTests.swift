@@ -1,7 +1,7 @@
 import Base
 import Dist
+import KV
 import MQTT
-import RangeModel
 import Testing
 
 @Suite("A range's route table")

@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// When a node is fenced, the state of its connections is handled as if each connection had been

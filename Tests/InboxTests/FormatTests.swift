@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// Golden bytes of the wire and storage formats in Docs/Internals/FORMATS.md, section Inbox.

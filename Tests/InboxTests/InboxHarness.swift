@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// One inbox replica with its own engine. The harness carries out the machine's output.

@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// Checks memory sizes. Costs are checked in Perf.

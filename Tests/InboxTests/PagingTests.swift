@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// A leader and a follower that apply the same commands, including those that the leader issues

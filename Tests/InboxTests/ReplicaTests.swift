@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// One step of a random history. Every replica applies the same bytes.

@@ -1,6 +1,6 @@
 import Base
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 /// Checks how an insert that was in flight during a split is divided among the resulting ranges.

@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 import Testing
 
 /// Checks how much work an inbox range does in one turn of its loop.

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import Testing
 
 /// Checks that the formats of Docs/Internals/FORMATS.md are encoded exactly as in the first

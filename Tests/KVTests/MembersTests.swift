@@ -1,7 +1,6 @@
 import Base
 import KV
 import Raft
-import RangeModel
 import Testing
 
 /// Step-by-step changes to a range's replica set. Each step starts from the result of the previous

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 import Testing
 
 struct MemoryEngineTests {

@@ -1,7 +1,6 @@
 import Base
 import Foundation
 import KV
-import RangeModel
 import Testing
 
 @Suite("Placement: replicas are spread evenly and move as little as possible")

@@ -1,7 +1,6 @@
 import Base
 import KV
 import Raft
-import RangeModel
 import RangeSimulation
 import Testing
 

@@ -2,7 +2,6 @@ import Base
 import Cluster
 import Foundation
 import KV
-import RangeModel
 import TestKit
 import Testing
 

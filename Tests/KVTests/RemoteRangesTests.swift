@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import Testing
 
 @Suite("Tracking of ranges that a node does not replicate")

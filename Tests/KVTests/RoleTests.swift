@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import Testing
 
 @Suite("Roles in the node registry and in the serving majority")

@@ -2,7 +2,6 @@ import Base
 import Broker
 import KV
 import Policy
-import RangeModel
 import Testing
 
 /// A replica of the `system` range with its stored pairs.

@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 import Retain
 import Testing
 

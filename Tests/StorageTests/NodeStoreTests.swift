@@ -1,7 +1,6 @@
 import Base
 import Glibc
 import KV
-import RangeModel
 import RangeSimulation
 import TestKit
 import Testing

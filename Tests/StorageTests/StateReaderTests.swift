@@ -1,7 +1,6 @@
 import Base
 import Foundation
 import KV
-import RangeModel
 import RangeSimulation
 import Testing
 

@@ -18,78 +18,72 @@ enum Layers {
         Row(module: "Raft", layer: 2, imports: ["Base"]),
         Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
         Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
-        Row(module: "RangeModel", layer: 4, imports: ["Base", "Raft"]),
         Row(
-            module: "KV", layer: 5,
-            imports: ["Base", "Raft", "EventLoops", "Cluster", "RangeModel", "CRocksDB"]),
-        Row(module: "Dist", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
-        Row(module: "Inbox", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
-        Row(module: "Retain", layer: 5, imports: ["Base", "MQTT", "RangeModel"]),
-        Row(module: "Policy", layer: 5, imports: ["Base", "MQTT", "RangeModel", "CCrypt"]),
+            module: "KV", layer: 5, imports: ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
+        Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV", "CCrypt"]),
+        Row(module: "NodeAPI", layer: 7, imports: ["Base", "MQTT", "KV", "Inbox", "Policy"]),
+        Row(module: "NodeSetup", layer: 7, imports: ["Base", "KV", "Policy"]),
         Row(
-            module: "NodeAPI", layer: 6,
-            imports: ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Policy"]),
-        Row(module: "NodeSetup", layer: 6, imports: ["Base", "RangeModel", "Policy"]),
+            module: "Backups", layer: 7,
+            imports: ["Base", "MQTT", "KV", "Inbox", "Retain", "Policy"]),
+        Row(module: "Sinks", layer: 7, imports: ["Base", "MQTT", "Policy"]),
         Row(
-            module: "Backups", layer: 6,
-            imports: ["Base", "MQTT", "RangeModel", "KV", "Inbox", "Retain", "Policy"]),
-        Row(module: "Sinks", layer: 6, imports: ["Base", "MQTT", "Policy"]),
-        Row(
-            module: "Broker", layer: 7,
+            module: "Broker", layer: 8,
             imports: [
-                "Base", "MQTT", "Cluster", "RangeModel", "KV", "Dist", "Inbox", "Retain", "Policy",
-                "NodeAPI",
+                "Base", "MQTT", "Cluster", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI",
             ]),
         Row(
-            module: "NodeServices", layer: 7,
+            module: "NodeServices", layer: 8,
             imports: ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
         Row(
-            module: "NodeRuntime", layer: 8,
+            module: "NodeRuntime", layer: 9,
             imports: [
-                "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "RangeModel", "KV", "Dist",
-                "Inbox", "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker",
-                "NodeServices",
+                "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Inbox",
+                "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker", "NodeServices",
             ]),
         Row(
-            module: "SinkRuntime", layer: 9,
+            module: "SinkRuntime", layer: 10,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup",
                 "Sinks", "NodeServices", "CLinux",
             ]),
         Row(
-            module: "Integrations", layer: 9,
+            module: "Integrations", layer: 10,
             imports: ["Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL"]),
         Row(
-            module: "ConfigurationFiles", layer: 9,
+            module: "ConfigurationFiles", layer: 10,
             imports: ["Base", "Policy", "NodeSetup", "CYAML"]),
-        Row(module: "JSONCoding", layer: 9, imports: ["Base"]),
+        Row(module: "JSONCoding", layer: 10, imports: ["Base"]),
         Row(
-            module: "Admin", layer: 10,
+            module: "Admin", layer: 11,
             imports: [
-                "Base", "MQTT", "EventLoops", "RangeModel", "KV", "Policy", "NodeAPI", "NodeSetup",
-                "Backups", "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
+                "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
             ]),
         Row(
-            module: "Connectors", layer: 10,
+            module: "Connectors", layer: 11,
             imports: [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
                 "CKafka", "CLinux", "CPostgres",
             ]),
         Row(
-            module: "ApusKit", layer: 10,
+            module: "ApusKit", layer: 11,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
                 "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
             ]),
-        Row(module: "CommandLines", layer: 11, imports: ["Base"]),
+        Row(module: "CommandLines", layer: 12, imports: ["Base"]),
         Row(
-            module: "Ctl", layer: 12,
+            module: "Ctl", layer: 13,
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
             ]),
         Row(
-            module: "apus", layer: 13,
+            module: "apus", layer: 14,
             imports: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",

@@ -1,7 +1,7 @@
 import Base
 import Dist
+import KV
 import MQTT
-import RangeModel
 
 /// Benchmarks of topic matching: the worker's route cache, the range's tables, and route changes.
 enum DistScenarios {

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Benchmarks of ranges: a command's path through client and host, and the in-memory engine.
 enum RangeScenarios {

@@ -3,7 +3,6 @@ import KV
 import MQTT
 import NodeAPI
 import Policy
-import RangeModel
 
 /// Takes the connections of one worker through every event that concerns all of them at once.
 ///

@@ -3,7 +3,6 @@ import Broker
 import KV
 import NodeRuntime
 import Policy
-import RangeModel
 
 /// The workers of two nodes on one thread, with a simulated clock. `front` has the clients and no
 /// replica. `store` leads all ranges, in memory and without Raft.

@@ -1,7 +1,7 @@
 import Base
+import KV
 import NIOCore
 import NodeAPI
-import RangeModel
 
 /// Splits a store in advance, until it has a given number of ranges.
 ///

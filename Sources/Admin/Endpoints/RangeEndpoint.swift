@@ -1,6 +1,6 @@
 import Base
+import KV
 import NodeAPI
-import RangeModel
 
 /// Endpoints that list ranges, split one, and transfer its leadership.
 enum RangeEndpoint {

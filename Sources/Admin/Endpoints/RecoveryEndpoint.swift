@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Reads the rows of one file of a backup, and checks their order, and the file's size and
 /// checksum. The rows can be trusted only once `next` has returned nil.

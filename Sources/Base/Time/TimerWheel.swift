@@ -217,12 +217,13 @@ package struct TimerWheel: ~Copyable {
     @usableFromInline
     package var nextDeadline: Instant {
         if hasDue || unfinishedSlot >= 0 { return Instant(nanoseconds: current << Self.tickShift) }
-        guard let (_, _, start) = earliestSlot() else { return .distantFuture }
+        guard count > 0, let (_, _, start) = earliestSlot() else { return .distantFuture }
         return Instant(nanoseconds: start << Self.tickShift)
     }
 
     /// Returns the occupied slot that time reaches first. It is on the lowest occupied level,
     /// because each level spans one slot of the level above.
+    @inline(__always)
     private func earliestSlot() -> (level: Int, position: Int, start: UInt64)? {
         for level in 0..<Self.levels where occupied[level] != 0 {
             let position = occupied[level].trailingZeroBitCount

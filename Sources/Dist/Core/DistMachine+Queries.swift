@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Serves queries and selects split points.
 extension DistMachine {

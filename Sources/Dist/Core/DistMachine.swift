@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The configuration of a dist state machine.
 package struct DistMachineOptions: Sendable {

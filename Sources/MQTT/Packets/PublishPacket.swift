@@ -51,7 +51,7 @@ package struct PublishPacket: Equatable, Sendable {
     @usableFromInline
     package var subscriptionIDCount: UInt32 = 0
 
-    @inlinable
+    @inlinable @inline(__always)
     init(qos: QoS, dup: Bool, retain: Bool) {
         self.qos = qos
         self.dup = dup

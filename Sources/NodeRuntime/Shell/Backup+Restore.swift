@@ -5,7 +5,6 @@ import Dist
 import Inbox
 import KV
 import Policy
-import RangeModel
 
 /// Makes the data directory of a single node from a backup.
 extension Backup {

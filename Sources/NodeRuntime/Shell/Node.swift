@@ -9,7 +9,6 @@ import NodeAPI
 import NodeServices
 import NodeSetup
 import Policy
-import RangeModel
 import Retain
 import WebSocket
 

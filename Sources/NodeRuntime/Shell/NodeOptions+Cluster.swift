@@ -3,7 +3,6 @@ import Cluster
 import EventLoops
 import KV
 import NodeSetup
-import RangeModel
 
 /// Explains to the operator why a node cannot take part in its cluster.
 package struct ClusterError: Error, CustomStringConvertible {

@@ -1,7 +1,7 @@
 import Base
 import Cluster
 import EventLoops
-import RangeModel
+import KV
 
 /// Searches for the other nodes of a known cluster until this node is ready. After the whole
 /// cluster has been stopped, every address on this node's disk may be out of date, and the other

@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 
 /// Who published a retained message, and when. It is derived from the record and kept in memory, so
 /// that wills can be ordered without a read.

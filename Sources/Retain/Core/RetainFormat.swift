@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The limits of the retain store's tables, commands and queries.
 package enum RetainLimits {

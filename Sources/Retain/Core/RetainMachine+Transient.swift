@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 
 /// A node publishes all of its statistics again when it starts.
 extension RetainMachine: TransientCommands {

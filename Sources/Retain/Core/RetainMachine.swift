@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 
 /// The state machine of one retain range. It stores the last retained message of each topic and
 /// finds messages by topic filter.

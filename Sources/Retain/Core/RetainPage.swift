@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The parameters of a query for one page.
 struct RetainPage {

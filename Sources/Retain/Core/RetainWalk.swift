@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A request to scan a retain range directly, made by the range's home worker.
 package struct RetainWalk {

@@ -1,6 +1,6 @@
 import Base
+import KV
 import NodeAPI
-import RangeModel
 import Testing
 
 @Suite("Planning the splits of a pre-split")

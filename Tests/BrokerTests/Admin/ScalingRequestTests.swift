@@ -1,7 +1,6 @@
 import Base
 import KV
 import NodeAPI
-import RangeModel
 import Simulation
 import Testing
 

@@ -2,7 +2,6 @@ import Base
 import KV
 import MQTT
 import Policy
-import RangeModel
 import Simulation
 import Testing
 

@@ -3,7 +3,6 @@ import Inbox
 import KV
 import MQTT
 import Policy
-import RangeModel
 import Simulation
 import TestKit
 import Testing

@@ -2,7 +2,6 @@ import Base
 import Broker
 import KV
 import MQTT
-import RangeModel
 import Simulation
 import Testing
 

@@ -1,9 +1,9 @@
 import Base
 import Broker
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 import Simulation
 import Testing
 

@@ -1,6 +1,6 @@
 import Broker
 import Inbox
-import RangeModel
+import KV
 import Testing
 
 struct SeenSourcesTests {

@@ -1,7 +1,7 @@
 import Base
 import Broker
+import KV
 import MQTT
-import RangeModel
 import Simulation
 import TestKit
 import Testing

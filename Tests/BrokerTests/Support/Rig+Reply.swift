@@ -1,4 +1,4 @@
-import RangeModel
+import KV
 import Simulation
 
 extension Rig {

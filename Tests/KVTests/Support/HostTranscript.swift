@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// Drives a single host from text: takes commands and returns the frames that the host sends.

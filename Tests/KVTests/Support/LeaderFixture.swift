@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// A host that leads one range replicated on three nodes. The fixture acts as the log, which

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Simulates the placement of one store with the real registry and planner, but without Raft.
 ///

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// The workers of one node, each with a range client and a range host, connected through their send

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// A host that leads two ranges. The fixture acts as their logs, and commits entries on request.

@@ -3,7 +3,6 @@ import Broker
 import KV
 import NodeRuntime
 import Policy
-import RangeModel
 import RangeSimulation
 
 /// Runs the workers of one or more nodes on a single thread. Time, the order of turns and the order

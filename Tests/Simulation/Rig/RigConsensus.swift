@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// The cluster loop of a rig's node, with its simulated log writer and snapshot threads.

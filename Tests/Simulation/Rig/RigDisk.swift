@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 import RangeSimulation
 
 /// The durable state of a rig's node: its log, its state store and its epoch.

@@ -2,7 +2,6 @@ import Base
 import Broker
 import KV
 import Policy
-import RangeModel
 
 /// The size and the fault settings of a `Rig`.
 package struct RigOptions: Sendable {

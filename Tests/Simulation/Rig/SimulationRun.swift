@@ -1,8 +1,8 @@
 import Base
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 import RangeSimulation
 import Retain
 

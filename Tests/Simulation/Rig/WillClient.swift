@@ -1,7 +1,7 @@
 import Base
+import KV
 import MQTT
 import NodeAPI
-import RangeModel
 
 /// A client with a will, whose connections close in every possible way. Checks that each will is
 /// published once or never, as required, and that the session lasts for its expiry interval.

@@ -1,6 +1,6 @@
 import Base
 import Cluster
-import RangeModel
+import KV
 
 /// Dispatches mail from other loops and nodes by its kind.
 extension Worker {

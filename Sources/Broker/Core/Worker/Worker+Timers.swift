@@ -29,6 +29,7 @@ extension Worker {
             timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
         }
         timers.advance(to: now)
+        guard deadline <= now else { return }
         var left = WorkerLimits.timersPerTurn
         while left > 0, let due = timers.popDue() {
             left -= 1

@@ -4,7 +4,6 @@ import Dist
 import Inbox
 import KV
 import MQTT
-import RangeModel
 import Retain
 
 /// The broker logic of one event loop: its connections and sessions, its cached routes, the range
@@ -22,7 +21,7 @@ import Retain
 /// The components below own the state, and the extensions of `Worker` carry the control flow
 /// between them. A component never calls the worker; it returns a value that the worker acts on.
 /// A closure passed to a component must not use that component. Release builds do not check
-/// exclusive access, so only debug builds catch a violation. Only `Tracer` and the features with an
+/// exclusive access, so only debug builds catch a violation. Only the features with an
 /// `OwningWorker` call back. New state belongs in a component.
 ///
 /// Confined to one loop, or to the simulator. Bounded by `WorkerLimits`, by the tenants' settings

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// The components of a worker that are constructed separately, so that tests and the simulator can
 /// prepare them.

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A mutable plan under construction. Responses from several ranges are merged into the draft,
 /// patches are applied, and the result is laid out as a `RoutePlan`.

@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 
 /// A route patch that is kept for cached topics or open queries that have not been checked against
 /// it yet.

@@ -1,6 +1,6 @@
 import Base
+import KV
 import MQTT
-import RangeModel
 
 /// One open query of a route cache, with the part of its response that has arrived so far.
 struct OpenQuery {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Encodes a batch of route changes for one range as the body of a dist command.
 ///

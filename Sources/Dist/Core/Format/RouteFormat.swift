@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// How a shared subscription distributes messages.
 package enum GroupKind: UInt8, Sendable, CaseIterable {

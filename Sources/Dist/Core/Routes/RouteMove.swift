@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Moves the routes at and after a key from one table to another, in slices.
 ///

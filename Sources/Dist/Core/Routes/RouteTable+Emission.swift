@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Writes a filter's receivers into a response, page by page.
 extension RouteTable {

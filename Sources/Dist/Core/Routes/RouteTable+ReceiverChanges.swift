@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Adding and removing receivers, and sweeping those of fenced epochs.
 extension RouteTable {

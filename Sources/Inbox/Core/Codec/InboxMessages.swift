@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A page of entries for an owner (`MessageKind.inboxPush`), in sequence order.
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Removes entries from queues.
 extension InboxMachine {

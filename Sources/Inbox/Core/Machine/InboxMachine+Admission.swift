@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Decides whether a queue accepts a message, and whether its publishers must be slowed.
 ///

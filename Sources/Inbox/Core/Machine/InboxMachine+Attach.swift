@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Attaches connections to sessions and detaches them.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Handles deadlines in range time: message expiry, delayed wills and session expiry.
 extension InboxMachine {

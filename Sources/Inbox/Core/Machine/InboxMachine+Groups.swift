@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Inboxes of shared groups. Messages that no member could accept are queued here and leased to
 /// members as credit becomes available.

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The state of a publish that has an idempotency key. The raw values are part of the wire format.
 package enum KeyedPublishState: UInt8, Sendable {

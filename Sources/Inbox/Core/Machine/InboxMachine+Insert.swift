@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Inserts messages into queues. This is the range's hot path, so the command is read in place.
 ///

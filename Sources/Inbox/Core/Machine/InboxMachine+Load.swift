@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Rebuilds the in-memory state from stored rows when a replica starts or installs a snapshot.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Outboxes store messages that must survive a node failure until they are fanned out.
 ///

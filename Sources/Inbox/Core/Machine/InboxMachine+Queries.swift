@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Serves admin API queries from memory.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Writes the rows of a session. `InboxMachine+Load` reads them, and Docs/Internals/FORMATS.md
 /// describes their layouts.

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Splits the range. A split point is always a bucket boundary.
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Ends the idle sessions of a tenant on an operator's request.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The state machine of one inbox range: persistent sessions with their queues, outboxes, wills and
 /// owners.

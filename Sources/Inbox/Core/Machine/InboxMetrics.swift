@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The memory usage of an inbox range, for diagnostics and tests.
 package struct InboxMetrics: Sendable {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A page of a queue whose rows are being read for a `peek` query.
 struct PendingPeek {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The keys of an inbox range (Docs/Internals/FORMATS.md).
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A view of subscriptions that are packed into consecutive bytes, sorted by filter.
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// State that only some records need: a will, an outbox, pending route changes and group members.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The open exports of a node. An export is the rows of one range at one log index, read in parts
 /// from a point-in-time view of the state store. Later splits and leader changes do not affect it.

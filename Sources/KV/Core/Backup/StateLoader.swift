@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Writes rows that arrive in any order to the state store of a node that is not running.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Measures the load of one replica over a sliding window, and samples the keys that cause it.
 ///

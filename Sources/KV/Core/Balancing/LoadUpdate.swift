@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// What balancers tell each other (`loadUpdate`, `loadRelay`). Layout: Docs/Internals/FORMATS.md,
 /// balancer.

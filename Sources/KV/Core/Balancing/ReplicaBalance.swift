@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// What the balancer remembers about one replica: its load, and when it was last changed.
 ///

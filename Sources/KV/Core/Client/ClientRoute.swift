@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The proposer's side of one lane, including the batches that wait to enter it.
 ///

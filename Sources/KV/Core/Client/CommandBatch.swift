@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Commands for one range that are sent together under one lane number.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Divides commands that touch several keys when their range is split, so that each part gets its
 /// share, and says when commands time out.

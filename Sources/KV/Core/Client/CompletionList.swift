@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The outcome of a command or query.
 package enum CompletionStatus: UInt8, Sendable, CaseIterable {

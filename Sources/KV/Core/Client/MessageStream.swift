@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The sender's side of the unlogged messages from one worker to one range.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A query that has no response yet.
 struct OpenQuery {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 extension RangeClient {
     /// The bytes of the pending batches that contain a command larger than a whole batch. Ranges

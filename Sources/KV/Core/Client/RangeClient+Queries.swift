@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Queries to the range that holds a key, or to all ranges that overlap an interval. A query is
 /// retried until it gets a response or times out.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Handles responses and rejections: completes commands and queries, or schedules their retry.
 extension RangeClient {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Routing: finds the range for a key, and replaces a lane when its range is split.
 extension RangeClient {

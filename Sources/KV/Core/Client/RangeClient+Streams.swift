@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Unlogged messages to the inbox ranges, from `ClusterVersion.isolation` on; see `StreamTable`.
 extension RangeClient {

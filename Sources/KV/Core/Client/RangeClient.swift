@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Why a command or query was rejected. A rejected request has had no effect and never will.
 package enum ProposalRefusal: UInt8, Sendable, CaseIterable {

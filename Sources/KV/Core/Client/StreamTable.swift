@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A worker's `MessageStream`s, which carry QoS 0 to the inbox ranges without loss in a split or a
 /// move of a leader.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The cluster loop's conclusions about links and replicas. It sends them to every worker of its
 /// node when they change (`clusterView`).

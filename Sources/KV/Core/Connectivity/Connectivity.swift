@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Follows the links and replicas of the cluster over time, and derives the `ClusterView`.
 ///

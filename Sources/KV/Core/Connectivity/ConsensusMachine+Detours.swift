@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Passes consensus frames around broken links (`relayed`).
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// What a node tells the others about its links and replicas. From `ClusterVersion.isolation` on,
 /// reports follow the fields of a node heartbeat.

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// Group membership: configuration changes requested by the leader's home worker, and removed
 /// replicas.

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// Opens a replica's log in the current epoch, continuing from the state that its home worker has.
 extension ConsensusMachine {

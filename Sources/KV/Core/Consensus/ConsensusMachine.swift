@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The interface through which a consensus machine writes the Raft log. The log writer thread and
 /// the simulator's disk implement it.

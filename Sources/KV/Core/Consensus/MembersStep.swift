@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The next step that a leader takes to move its range to the requested nodes.
 ///

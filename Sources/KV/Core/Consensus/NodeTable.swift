@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The peers that share Raft groups with this node, and when each was last heard from.
 ///

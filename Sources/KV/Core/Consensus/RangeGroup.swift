@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The Raft state of one local replica: its Raft node, the tail of its log and its home worker.
 ///

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// A move of a group's replica between two workers, from the request until the new home has opened
 /// the replica.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// One step in moving a replica to another worker of its node (`homeMove`). `RangeHost+HomeMoves`
 /// shows the sequence.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Moves a replica to another worker of the same node, by way of the state store.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// What a replica's new home needs besides the rows in the state store.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A machine's read that is waiting for values from the state store.
 struct OpenRead {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The log entry that a leader collects in one turn, or until its `RoundPacer` starts a round.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Seeded fault injection for a range host, for tests and the simulator.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The items that have arrived for one replica, in order, until a turn processes them.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The failure detector of the `system` leader. It decides when to propose that a node's epoch
 /// starts or is fenced.

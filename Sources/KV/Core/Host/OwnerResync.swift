@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The progress of an owner resync: which workers have announced their connections to a new leader.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Decides when and how the ranges that a host leads are reconfigured to match `Placement`, and
 /// when they are reported to nodes without a replica.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The input of a host. Each frame is added to its range's queue or rejected immediately. Nothing
 /// is applied here.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Measures load and exchanges it with other loops. `RangeHost+BalancerDecisions` acts on it.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The leader's side of cache leases. They let a worker on a node without a replica of the routes
 /// cache the responses to its route queries.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Direct read access to local machines. A machine exposes only committed and applied state.
 extension RangeHost {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Read leases. They let every replica of a range serve queries, so that matching a topic needs no
 /// other node.

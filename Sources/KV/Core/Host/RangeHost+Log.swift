@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The log of a range. An entry is committed, then applied, and only then acknowledged.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The queries that a range with several members received in one turn, waiting for a read index.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Replaces or removes whole replicas, one at a time.
 ///

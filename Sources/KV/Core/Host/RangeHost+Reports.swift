@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Range reports. Nodes without a replica of a range do not receive its log, so the leader sends
 /// them a report on each change and once a second. `RemoteRanges` is the receiving side.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The output of a host: engine writes first, then responses and rejections.
 extension RangeHost {

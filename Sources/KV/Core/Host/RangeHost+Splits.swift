@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Splits and fences. Both are proposed like any command and applied from the log.
 ///

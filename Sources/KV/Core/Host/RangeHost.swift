@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Hosts the replicas homed on one worker. It accepts proposals and queries, applies committed
 /// entries and sends the resulting messages.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// One range on its home worker: the machine, its lanes and its pending work.
 ///

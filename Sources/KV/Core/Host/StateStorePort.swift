@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The interface from a host to its node's state store, which holds the applied state on disk.
 ///

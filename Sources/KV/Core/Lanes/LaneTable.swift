@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The apply side of lanes, which deduplicates batches: the number that each lane may use next, and
 /// the results of its most recent batches.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The cache leases that the leader of a `dist` range has granted; see `RangeHost+CacheLeases`.
 ///

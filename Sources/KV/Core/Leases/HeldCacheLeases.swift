@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The cache leases of a worker whose node has no replica of the routes; see
 /// `RangeHost+CacheLeases`.

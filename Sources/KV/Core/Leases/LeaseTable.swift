@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A replica's read lease: its permission to serve queries even if it is not the leader.
 ///

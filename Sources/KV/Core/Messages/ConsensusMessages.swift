@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// From a replica's home worker to the cluster loop: an entry to propose.
 ///

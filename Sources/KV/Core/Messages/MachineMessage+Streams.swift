@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The number of a message in a `MessageStream`:
 /// ```

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A new leader's request to announce the connections that own a client ID in the range
 /// (`ownerResyncRequest`). It is sent to a node's first worker, which relays it to the others.

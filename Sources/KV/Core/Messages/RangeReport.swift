@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A leader's report to the first worker of other nodes, about a range that not every node
 /// replicates (`rangeReport`).

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The node registry: each node's address, membership status and current epoch.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A command of the `system` range that changes cluster membership or settings.
 ///

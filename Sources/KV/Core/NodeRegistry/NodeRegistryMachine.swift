@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The part of the `system` range's state machine that holds cluster membership and node liveness.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Assigns a number of nodes to each range of a store. `Placement` uses it once for replicas and
 /// once for votes. Nodes are indexes into the list of `PlacementNode`s, and a node's load is the

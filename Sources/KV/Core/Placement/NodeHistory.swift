@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// For how long each node has been dead or in service, as one host has observed it.
 ///

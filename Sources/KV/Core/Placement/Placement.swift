@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Computes which nodes should replicate the ranges of a store, from their current members.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 extension RangeMap {
     /// This map's descriptor of a range that the caller has another descriptor of. A split keeps

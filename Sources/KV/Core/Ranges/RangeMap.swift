@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Maps keys to ranges: the descriptors of every store, sorted by start key and never overlapping.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// What a node knows about ranges that it does not replicate, from their leaders' reports: where
 /// they are, whether they still have a leader, and the tenants' usage in them.

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The recovery state of a consensus machine. It has at most one survey, one run and one
 /// participation at a time.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The replicas that the workers host, and therefore which keys have survived. The consensus
 /// machine itself knows no key bounds.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The home workers' part in a recovery: see `ConsensusMachine+Recovery`.
 extension RangeHost {

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// Layout: Docs/Internals/FORMATS.md, recovery.
 extension RecoveryMessage {

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The messages of a recovery (`MessageKind.recovery`). Layout: Docs/Internals/FORMATS.md,
 /// recovery.

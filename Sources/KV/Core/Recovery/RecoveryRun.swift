@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Coordinates a recovery: polls all surviving nodes in rounds and derives orders from their
 /// reports.

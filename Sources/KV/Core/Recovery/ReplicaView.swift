@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The state that a surviving replica reports during a recovery.
 package struct ReplicaView: Equatable, Sendable {

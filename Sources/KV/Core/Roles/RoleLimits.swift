@@ -1,5 +1,3 @@
-import RangeModel
-
 /// The limits of front nodes.
 package enum RoleLimits {
     /// The most records of front nodes in the registry. The rest is kept for the other nodes.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Receives the parts of a range's snapshot and writes its rows to a staging area until all have
 /// arrived.

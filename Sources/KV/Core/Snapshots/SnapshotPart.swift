@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// One part of a snapshot. A snapshot is a range's applied state as a single byte stream.
 ///

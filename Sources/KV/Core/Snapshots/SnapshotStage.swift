@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Manages the snapshots that a node sends and receives, on top of its state store.
 ///

@@ -1,5 +1,3 @@
-import RangeModel
-
 /// Asks the state store to rewrite some rows, so that the deleted ones leave the disk.
 package struct CompactionRequest: Equatable, Sendable {
     /// In the keys of the state store.

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Decides when a worker whose ranges have fallen idle writes a checkpoint, so that it does not
 /// keep a second copy of their rows in memory.

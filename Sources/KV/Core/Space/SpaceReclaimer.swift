@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Decides when a range has shrunk enough that its disk space should be returned.
 ///

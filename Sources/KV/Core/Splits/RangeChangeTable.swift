@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The splits and transfers that a host has accepted, and the outcomes that wait to be collected.
 ///

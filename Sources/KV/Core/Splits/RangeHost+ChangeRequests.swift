@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Requests to split a range or to transfer its leadership.
 ///

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A step of a split on one worker.
 package enum SplitStep: CaseIterable, Sendable {

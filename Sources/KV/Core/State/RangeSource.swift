@@ -1,5 +1,3 @@
-import RangeModel
-
 /// The ranges that a node finds on its disk at startup. `NodeStore` and the simulator's disk
 /// implement it.
 package protocol RangeSource {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// The limits on one scan. The scan ends at whichever limit it reaches first.
 package struct ScanLimits: Equatable, Sendable {

@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A replica's state at one log index, as far as the state store does not have it.
 package struct ChecksumRequest: Sendable {

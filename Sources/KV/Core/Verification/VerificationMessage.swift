@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Identifies one verification among those of a leader's worker: node epoch u64, number u64.
 package struct VerificationID: Equatable, Sendable {

@@ -1,6 +1,5 @@
 import Base
 import Raft
-import RangeModel
 
 /// The result of comparing the replicas of a range at one log index.
 package struct VerificationReport: Equatable, Sendable {

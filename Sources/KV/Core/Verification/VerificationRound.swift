@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// A verification in progress on the leader: collects the replicas' responses until all have
 /// arrived or the time is up. Bounded by the range's members.

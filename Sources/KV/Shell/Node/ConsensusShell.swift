@@ -1,7 +1,6 @@
 import Base
 import Cluster
 import EventLoops
-import RangeModel
 
 /// The cluster loop, which runs consensus for all ranges. It is a separate loop so that client load
 /// cannot delay it.

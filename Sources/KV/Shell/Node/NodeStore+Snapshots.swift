@@ -1,6 +1,5 @@
 import Base
 import EventLoops
-import RangeModel
 
 /// A result that the snapshot thread sends to the cluster loop.
 enum SnapshotResponse: Sendable {

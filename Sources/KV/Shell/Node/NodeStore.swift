@@ -1,7 +1,6 @@
 import Base
 import Cluster
 import EventLoops
-import RangeModel
 
 /// Where a node keeps its data, and how its disks are used.
 package struct NodeStoreOptions: Sendable {

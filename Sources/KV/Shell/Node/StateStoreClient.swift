@@ -1,6 +1,5 @@
 import Base
 import EventLoops
-import RangeModel
 
 /// A worker's client for the state store. It passes reads and checkpoints to the store's threads,
 /// and returns their results to the host in a later turn.

@@ -1,6 +1,5 @@
 import Base
 import CRocksDB
-import RangeModel
 
 /// Applied state on disk: one RocksDB of one column family, without a write-ahead log.
 ///

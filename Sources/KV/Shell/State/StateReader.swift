@@ -1,5 +1,4 @@
 import Base
-import RangeModel
 
 /// Reads applied state for loops, which must not wait: the answer comes later, on another thread,
 /// through a closure that hands it on.

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A range, as known to the node that handled the request.
 package struct AdminRange: Equatable, Sendable {

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Chooses the splits that divide a store into a given number of ranges with about equally many
 /// hash buckets.

@@ -1,7 +1,6 @@
 import Base
 import KV
 import Policy
-import RangeModel
 
 /// The parts of a snapshot that have labels, and their encodings.
 ///

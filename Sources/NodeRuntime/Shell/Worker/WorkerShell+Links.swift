@@ -2,7 +2,6 @@ import Base
 import Cluster
 import EventLoops
 import KV
-import RangeModel
 
 /// Sends and receives mail over the links to workers on other nodes.
 extension WorkerShell: LinkOwner {

@@ -5,7 +5,6 @@ import EventLoops
 import KV
 import MQTT
 import Policy
-import RangeModel
 import WebSocket
 
 /// Connects a worker's Core to its event loop: passes events in, executes the actions that Core
@@ -396,7 +395,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         worker.closeTurnMetrics()
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }
-        options.beats?.beat(loop.worker)
+        options.beats?.beat(withLoop { $0.worker })
         if !isReady, worker.isReady, options.configurationStore.isCurrent {
             isReady = true
             worker.isStarting = false

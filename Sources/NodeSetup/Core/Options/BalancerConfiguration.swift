@@ -1,12 +1,11 @@
-import RangeModel
+import KV
 
-/// The options under `cluster.balancer`. A test keeps the defaults equal to those of the public
-/// split policies.
+/// The options under `cluster.balancer`. The defaults are those of the public split policies.
 package struct BalancerConfiguration: Equatable, Sendable {
     package var isEnabled = true
-    package var splitLoad = 2_000
-    package var splitBytes = 512 << 20
-    package var rangesMax = 256
+    package var splitLoad = LoadSplitPolicy().loadMin
+    package var splitBytes = SizeSplitPolicy().bytesMax
+    package var rangesMax = BalancerOptions().rangesMax
 
     package init() {}
 

@@ -1,4 +1,4 @@
-import RangeModel
+import KV
 
 /// Identifies the rows of the replicated configuration in the `system` store. `SystemMachine` has
 /// their layout.

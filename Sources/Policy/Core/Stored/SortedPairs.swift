@@ -1,4 +1,4 @@
-import RangeModel
+import KV
 
 /// A sorted map from bytes to bytes whose copies are cheap.
 ///

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Simulates nodes, their disks and the network between them on one thread, in steps of one
 /// millisecond.

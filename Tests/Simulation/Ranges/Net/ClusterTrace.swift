@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Traces the state changes of every replica, step by step, for debugging a failed run.
 struct ClusterTrace {

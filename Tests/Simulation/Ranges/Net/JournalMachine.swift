@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// A small state machine for tests. It keeps a list of numbers per key, and commands append to the
 /// lists.

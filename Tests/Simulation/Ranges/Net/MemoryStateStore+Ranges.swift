@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Writes and reads the range states and state machine rows that a node loads at startup.
 extension MemoryStateStore {

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// An in-memory store of applied state, for the simulator.
 ///

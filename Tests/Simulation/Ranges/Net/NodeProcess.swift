@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// One running process of a node: the cluster loop and the workers, each with a range client and a
 /// range host, connected by mail.

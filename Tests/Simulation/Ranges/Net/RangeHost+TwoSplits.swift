@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 extension RangeHost {
     /// Requests two splits of a range at once, and checks that at most one is accepted. Returns

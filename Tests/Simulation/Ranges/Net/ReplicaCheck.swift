@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Checks that all replicas of a range have the same state at the same log index, in memory and on
 /// disk, and across restarts. Also checks that a term has only one leader.

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The network between the nodes: the frames in flight and their faults.
 ///

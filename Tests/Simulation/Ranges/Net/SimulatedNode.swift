@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// A node of the simulated cluster: its durable state, and its process while it runs.
 ///

@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// Simulates the log writer thread. All queued batches share one write and one sync, and complete
 /// after the sync latency.

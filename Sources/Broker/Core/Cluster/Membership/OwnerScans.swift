@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 
 /// Finds the connections that a worker must announce to new inbox leaders, a slice per turn.
 ///

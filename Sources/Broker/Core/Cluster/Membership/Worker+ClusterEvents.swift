@@ -1,7 +1,6 @@
 import Base
 import KV
 import Policy
-import RangeModel
 
 /// Reports the changes of the cluster's members and of its quorum. Runs on the first worker only.
 extension Worker {

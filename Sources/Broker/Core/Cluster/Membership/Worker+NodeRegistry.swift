@@ -1,6 +1,5 @@
 import Base
 import KV
-import RangeModel
 
 /// The origin of a node registry change that this worker has proposed. It determines who gets the
 /// result.

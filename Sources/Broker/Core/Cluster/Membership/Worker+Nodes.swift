@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 
 /// Reacts to changes on other nodes: re-announces client ID owners to a new leader, and stops
 /// waiting for nodes that are gone.

@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 
 /// Handles ranges that have no replica on this node. See `RemoteRanges`.
 extension Worker {

@@ -2,7 +2,6 @@ import Base
 import KV
 import NodeAPI
 import Policy
-import RangeModel
 
 /// Chooses the connections that a stopping, drained or partitioned node closes next, and where to
 /// redirect them.

@@ -1,7 +1,6 @@
 import Base
 import KV
 import Policy
-import RangeModel
 
 /// The state machine of the `system` range: the node registry and the replicated configuration.
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// Decides what a worker does with a frame from a node's fenced epoch.
 ///

@@ -98,7 +98,8 @@ extension Worker {
     }
 
     /// Whether a complete packet must stay in the input for now. If so, the connection is paused.
-    @inline(__always)
+    /// The optimizer ignores `@inline(__always)` in a caller of this size.
+    @_transparent
     private func mustWait(_ header: FixedHeader, _ session: SessionHandle) -> Bool {
         if header.type == .subscribe || header.type == .unsubscribe,
             delaysSubscriptionChange(session)
@@ -170,30 +171,44 @@ extension Worker {
     private func handleLive(
         _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) throws(DecodeFault) {
-        let options = decodeOptions(session)
+        if header.type == .publish, run.isOpen, !overload.isShedding,
+            let packet = PublishPacket.decode(
+                header, bytes, session.pointee.windows.version, like: run.first)
+        {
+            return handleRepeated(packet, header, bytes, session)
+        }
         switch header.type {
         case .publish:
-            if run.isOpen, !overload.isShedding,
-                let packet = PublishPacket.decode(header, bytes, options.version, like: run.first)
-            {
-                handleRepeated(packet, header, bytes, session)
-                return
-            }
+            let options = decodeOptions(session)
             let packet = try PublishPacket.decode(header, bytes, options)
             handlePublish(packet, header, bytes, session)
         case .puback, .pubrec, .pubrel, .pubcomp:
-            let packet = try AckPacket.decode(header, bytes, options)
+            let packet = try AckPacket.decode(header, bytes, decodeOptions(session))
             handleAcknowledgement(header.type, packet, session)
+        case .pingreq:
+            try PingPacket.check(header, decodeOptions(session))
+            sendPingResponse(session)
+            report(.pingReq, session) { .packet(.pingReq(answered: true)) }
+        case .subscribe, .unsubscribe, .disconnect, .auth, .connect, .connack, .suback, .unsuback,
+            .pingresp:
+            try handleControl(header, bytes, session)
+        }
+    }
+
+    /// The rare packets have a function of their own, so that the frequent ones are inlined.
+    @inline(never)
+    private func handleControl(_ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle)
+        throws(DecodeFault)
+    {
+        let options = decodeOptions(session)
+        switch header.type {
+        case .publish, .puback, .pubrec, .pubrel, .pubcomp, .pingreq: break
         case .subscribe:
             let packet = try SubscribePacket.decode(header, bytes, options)
             handleSubscribe(packet, bytes, session)
         case .unsubscribe:
             let packet = try UnsubscribePacket.decode(header, bytes, options)
             handleUnsubscribe(packet, bytes, session)
-        case .pingreq:
-            try PingPacket.check(header, options)
-            sendPingResponse(session)
-            report(.pingReq, session) { .packet(.pingReq(answered: true)) }
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)
             handleDisconnect(packet, session)

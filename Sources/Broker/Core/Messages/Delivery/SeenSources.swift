@@ -1,4 +1,4 @@
-import RangeModel
+import KV
 
 /// Deduplicates outbox messages for this worker's online sessions by tracking the newest sequence
 /// seen from each outbox.

@@ -1,9 +1,9 @@
 import Base
 import Dist
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 
 /// Fans out a message according to its route plan. The work is grouped by destination, never by
 /// subscriber: local sessions get the message directly, each other worker gets one frame in this

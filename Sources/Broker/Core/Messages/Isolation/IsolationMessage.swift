@@ -1,6 +1,6 @@
 import Base
+import KV
 import Policy
-import RangeModel
 
 /// What workers tell each other about delays under the `isolate` policy. Any of these may be lost:
 /// the next review repeats it.

@@ -1,7 +1,6 @@
 import Base
 import Dist
 import KV
-import RangeModel
 
 /// Tracks until when this worker's routes are known to be complete, and holds the QoS 1 and 2
 /// publishes that arrive after that.

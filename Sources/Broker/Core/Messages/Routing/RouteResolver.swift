@@ -2,7 +2,6 @@ import Base
 import Dist
 import KV
 import Policy
-import RangeModel
 
 /// Finds the delivery plan of a topic: in the cache, in local `dist` replicas, or by queries.
 ///

@@ -1,5 +1,5 @@
 import Base
-import RangeModel
+import KV
 
 /// The holder's side of cache leases, on a node without a replica of the routes; see
 /// `RangeHost+CacheLeases`. A worker without them still routes, with a query for every publish.

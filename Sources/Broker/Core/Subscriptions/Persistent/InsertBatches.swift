@@ -3,7 +3,6 @@ import Dist
 import Inbox
 import KV
 import MQTT
-import RangeModel
 
 /// A persistent session that receives a message, with the options of all its matching filters
 /// merged.

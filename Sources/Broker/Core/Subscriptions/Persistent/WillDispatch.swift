@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 
 /// What a worker must know about the end of a connection before it publishes the will.
 ///

@@ -4,7 +4,6 @@ import Inbox
 import KV
 import MQTT
 import Policy
-import RangeModel
 
 /// Inserts a message into the queues of persistent sessions, with one command for each range that
 /// holds some of them, and handles the result for each session.

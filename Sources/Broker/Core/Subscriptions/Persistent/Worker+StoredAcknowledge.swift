@@ -1,7 +1,7 @@
 import Base
 import Inbox
+import KV
 import MQTT
-import RangeModel
 
 /// Commits the client's acknowledgements of a persistent session's queue entries to the inbox.
 ///

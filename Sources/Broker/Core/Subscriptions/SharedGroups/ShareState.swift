@@ -1,7 +1,7 @@
 import Base
 import Inbox
+import KV
 import MQTT
-import RangeModel
 
 /// A session's membership in a shared group, as its worker sees it.
 ///
@@ -314,6 +314,7 @@ final class ShareState {
         for flight in waiting.values { flight.record.release() }
     }
 
+    @inline(__always)
     func membership(slot: UInt32) -> GroupMembership? {
         if let latest, latest.slot == slot { return latest }
         latest = bySlot[slot]

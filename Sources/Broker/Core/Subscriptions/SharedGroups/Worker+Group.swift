@@ -1,9 +1,9 @@
 import Base
 import Dist
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 
 /// The member side of shared subscriptions: joining a group, sending to a member, and returning
 /// messages to the group when the member's connection ends.
@@ -450,6 +450,7 @@ extension Worker {
 
     /// Keeps sent messages for the group until the member has acknowledged them. Once their size
     /// reaches the queue's byte limit, further messages go to other members.
+    @inline(__always)
     func keep(_ run: SharedInFlightBatch, _ share: ShareState, _ session: SessionHandle) {
         share.append(run)
         let policy = tenants.queuePolicy(session.pointee.tenant)

@@ -1,8 +1,8 @@
 import Base
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 
 /// Handles messages that group inboxes lease to members on this worker. A message is sent to the
 /// client, or inserted into the member's inbox if it is QoS 2 for a persistent session. The lease

@@ -1,9 +1,9 @@
 import Base
 import Dist
 import Inbox
+import KV
 import MQTT
 import Policy
-import RangeModel
 
 /// The publisher side of shared subscriptions: choosing the member of a group that gets a message.
 ///

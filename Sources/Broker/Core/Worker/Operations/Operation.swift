@@ -1,10 +1,10 @@
 import Base
 import Dist
 import Inbox
+import KV
 import MQTT
 import NodeAPI
 import Policy
-import RangeModel
 
 /// A command or query that this worker has sent to a range, with the context needed to handle the
 /// response.

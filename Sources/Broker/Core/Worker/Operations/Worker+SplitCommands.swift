@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import RangeModel
 
 /// Splits an insert command when its inbox range splits while the command is in flight. Each new
 /// range gets a command with its own receivers, and the publisher waits for all of them.

@@ -1,6 +1,6 @@
 import Base
+import KV
 import Policy
-import RangeModel
 
 /// The tenants that one worker has served: their slots, settings and quota accounts.
 ///
