@@ -221,6 +221,11 @@ fleet: deps ## connect 200,000 clients to 15 nodes at once, and kill a node [ARG
 	$(MAKE) end-to-end FILTER=test_fleet.py
 	$(PROGRAMS)/apus-perf fleet --connections 200000 --front-nodes 12 $(ARGS)
 
+.PHONY: rollout
+rollout: deps ## let 10,000 slow devices fetch 1 MiB within a memory limit [ARGS="--front --tls queued"]
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/rollout.py $(ARGS)
+
 cluster-costs: deps ## measure CPU and latency per message on three nodes [ARGS="--rounds 5"]
 	$(call build,apus)
 	$(call build,apus-perf)

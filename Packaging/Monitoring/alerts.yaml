@@ -39,6 +39,12 @@ groups:
         annotations:
           summary: "A replica of {{ $labels.store }} range {{ $labels.range }} is far behind."
           action: Look for a node that is down, or has a slow disk or link.
+      - alert: ApusRangesNearLimit
+        expr: max by (job) (apus_ranges_used_percent) > 90
+        labels: {severity: warning}
+        annotations:
+          summary: A store has more than 90% of cluster.balancer.rangesMax.
+          action: Raise the limit. Ranges are not merged, and are not split beyond it.
 
   - name: apus-messages
     rules:

@@ -71,6 +71,9 @@ struct RangeCommand: ParsableCommand {
             }
             return CtlReport(
                 json: response, text: "The store \(store) has \(response.cell("ranges")) ranges.",
+                notes: store == "retain" && count > 16
+                    ? ["A wildcard SUBSCRIBE queries every retain range, so more than 16 slow it."]
+                    : [],
                 isUnchanged: (before?["ranges"]?.list?.count ?? 0) >= count)
         }
     }

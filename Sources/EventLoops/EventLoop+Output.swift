@@ -28,6 +28,12 @@ struct OutputSegment {
 
     /// The number of bytes that can still be appended to the segment.
     var room: Int { Int(capacity) &- Int(end) }
+
+    /// See `WriteSchedule`.
+    var isBroadcast: Bool {
+        shared != 0 && end >= WriteSchedule.broadcastBytesMin
+            && SharedBlock(address: shared).references > WriteSchedule.broadcastReferences
+    }
 }
 
 /// Output is appended to pooled blocks during a turn and flushed once at the end of the turn.
@@ -47,6 +53,23 @@ extension EventLoop {
     /// The number of bytes queued on a connection that the kernel has not accepted yet.
     package func outputCount(_ connection: ConnectionID) -> Int {
         table.find(connection)?.pointee.outputCount ?? 0
+    }
+
+    /// The memory that a connection's output holds, apart from shared blocks. Nil unless the output
+    /// is waiting for the peer.
+    package func stalledOutputBytes(_ connection: ConnectionID) -> Int? {
+        guard let record = table.find(connection), record.pointee.outputCount > 0,
+            !record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight])
+                || record.pointee.outputCount > options.outputLow
+        else { return nil }
+        var (bytes, next) = (0, record.pointee.outputHead)
+        while next >= 0 {
+            let segment = segments[pointer: next].pointee
+            if segment.isOwner { bytes += BlockPool.capacity(holding: Int(segment.capacity)) }
+            bytes += MemoryLayout<OutputSegment>.stride
+            next = segment.next
+        }
+        return bytes
     }
 
     /// The index that the handler assigned to a connection, or -1 until it is set.
@@ -136,6 +159,9 @@ extension EventLoop {
                     mutating: block.bytes.baseAddress.unsafelyUnwrapped),
                 start: Int32(range.lowerBound), end: Int32(range.upperBound), capacity: 0,
                 next: -1, spare: spare(behind: tail), isOwner: false, shared: block.address))
+        if segments[pointer: record.pointee.outputTail].pointee.isBroadcast {
+            limitUnsent(record.pointee.descriptor, to: WriteSchedule.broadcastUnsentMax)
+        }
         outputGrew(record, connection, range.count)
     }
 
@@ -278,26 +304,56 @@ extension EventLoop {
         for position in 0..<count {
             let id = dirty[position]
             guard let record = table.find(id) else { continue }
-            record.pointee.flags.remove(.dirty)
-            if record.pointee.flags.contains(.tearing) { continue }
-            if record.pointee.flags.failure != 0 {
-                dropOutput(id.index)
-                continue
-            }
-            seal(id.index)
-            if case .uring(let poller) = poller, count > Self.directSendsMax {
-                flushThrough(poller, id.index)
-            } else if !record.pointee.flags.contains(.sendInFlight) {
-                flushNow(id.index)
+            if record.pointee.outputCount >= WriteSchedule.broadcastUnsentMax, hasBroadcast(record)
+            {
+                state.pointee.writes.broadcasts.append(id)
+            } else {
+                flush(
+                    record, id.index, usesRing: count > Self.directSendsMax,
+                    budget: options.writeMax)
             }
         }
         dirty.removeFirst(count)
+        if !state.pointee.writes.broadcasts.isEmpty { flushBroadcasts() }
     }
 
-    /// Sends until the socket would block or the turn's budget (`writeMax`) is spent.
-    private func flushNow(_ index: Int32) {
+    private func flushBroadcasts() {
+        let count = min(state.pointee.writes.broadcasts.count, WriteSchedule.broadcastsPerTurn)
+        for position in 0..<count {
+            let id = state.pointee.writes.broadcasts[position]
+            guard let record = table.find(id) else { continue }
+            flush(record, id.index, usesRing: false, budget: WriteSchedule.broadcastWriteMax)
+        }
+        state.pointee.writes.broadcasts.removeFirst(count)
+    }
+
+    /// Whether a broadcast is next, possibly after its packet's header or its encrypted start.
+    private func hasBroadcast(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        let head = segments[pointer: record.pointee.outputHead].pointee
+        return head.isBroadcast
+            || head.next >= 0 && segments[pointer: head.next].pointee.isBroadcast
+    }
+
+    @inline(__always)
+    private func flush(
+        _ record: UnsafeMutablePointer<ConnectionRecord>, _ index: Int32, usesRing: Bool,
+        budget: Int
+    ) {
+        record.pointee.flags.remove(.dirty)
+        if record.pointee.flags.contains(.tearing) { return }
+        if record.pointee.flags.failure != 0 { return dropOutput(index) }
+        guard seal(index) else { return }
+        if usesRing, case .uring(let poller) = poller {
+            flushThrough(poller, index)
+        } else if !record.pointee.flags.contains(.sendInFlight) {
+            flushNow(index, budget: budget)
+        }
+    }
+
+    /// Sends until the socket would block or `budget` bytes are sent.
+    private func flushNow(_ index: Int32, budget: Int) {
         let record = table[index]
-        var budget = options.writeMax
+        var budget = budget
         while record.pointee.outputCount > 0, budget > 0 {
             let result = sendOnce(record)
             counters.sends += 1
@@ -316,6 +372,7 @@ extension EventLoop {
             budget -= result
             counters.bytesOut += UInt64(result)
             advance(record, result)
+            if record.pointee.outputCount > 0, budget > 0, !seal(index) { return }
         }
         handleOutputDecrease(record, index)
         if record.pointee.outputCount > 0, record.pointee.flags.contains(.live) {
@@ -345,6 +402,7 @@ extension EventLoop {
         var index = record.pointee.outputHead
         while index >= 0, count < Self.partsPerSend {
             let segment = segments[pointer: index].pointee
+            if record.pointee.stage == .sealed, !segment.isSealed { break }
             (parts + count).initialize(
                 to: iovec(
                     iov_base: segment.base + Int(segment.start),

@@ -104,10 +104,11 @@ extension EventLoop {
     }
 
     /// Called before a connection's output chain is sent. A stage that transforms output replaces
-    /// the bytes that it has not processed yet.
-    func seal(_ index: Int32) {
+    /// the bytes that it has not processed yet, or at least the first of them. Returns false if
+    /// that fails, which closes the connection.
+    func seal(_ index: Int32) -> Bool {
         switch table[index].pointee.stage {
-        case .connecting, .open, .proxy, .handshake: break
+        case .connecting, .open, .proxy, .handshake: true
         case .sealed: sealOutput(index)
         }
     }

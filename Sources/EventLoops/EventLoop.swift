@@ -183,7 +183,7 @@ package final class EventLoop {
         state.pointee.handler?.turnEnding()
         if !state.pointee.pausing.isEmpty { cancelReceives() }
         pushMail()
-        if !dirty.isEmpty { flushDirty() }
+        if !state.pointee.writes.isEmpty { flushDirty() }
         if !retiredScratch.isEmpty { freeRetiredScratch() }
         if shared.pointee.isDue { finishSharedWork() }
         measureTurn()
@@ -199,7 +199,7 @@ package final class EventLoop {
 
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
-        wantsTurn || isStopping || !state.pointee.reads.isEmpty || !dirty.isEmpty
+        wantsTurn || isStopping || !state.pointee.reads.isEmpty || !state.pointee.writes.isEmpty
             || !drained.isEmpty
             || !closing.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
     }

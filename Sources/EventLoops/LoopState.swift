@@ -21,7 +21,7 @@ struct LoopState: ~Copyable {
     var timers: TimerWheel
     var mailbox: Mailbox
     /// Connections with output to flush, and connections whose output has drained.
-    var dirty = ConnectionList()
+    var writes = WriteSchedule()
     var drained = ConnectionList()
     var reads = ReadSchedule()
     /// Connections that were paused in this turn. Only with io_uring.
@@ -150,8 +150,8 @@ extension EventLoop {
     }
 
     var dirty: ConnectionList {
-        _read { yield state.pointee.dirty }
-        _modify { yield &state.pointee.dirty }
+        _read { yield state.pointee.writes.dirty }
+        _modify { yield &state.pointee.writes.dirty }
     }
 
     var ready: ConnectionList {

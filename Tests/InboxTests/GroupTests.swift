@@ -406,8 +406,12 @@ struct GroupTests {
         let other = GroupTests.copy(host)
         _ = try #require(join("bert"))
         #expect(insert() == [.duplicate])
-        #expect(other.host.store.count == 3, "the record, counters and source rows")
-        other.host.pass(seconds: 31)
+        #expect(other.host.store.count == 4, "the record, its counters, the mark and its timestamp")
+        other.host.lead()
+        other.host.pass(seconds: 600)
+        #expect(other.host.store.count == 4, "the mark waits for a survey")
+        other.host.sweepMarks(PendingSources())
+        other.host.pass(seconds: 61)
         #expect(other.host.store.isEmpty)
     }
 

@@ -42,6 +42,24 @@ struct OutboxTests {
                     ])))
     }
 
+    @Test("a resent entry tells whether a later one is done, and a survey finds its outbox")
+    func resent() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        for packetID in 1...3 as ClosedRange<UInt16> { _ = publish(anna, packetID, "m") }
+        let source = try #require(host.takeOutbox().first?.source)
+        func isPending() -> Bool? {
+            host.responses[host.ask(.pendingSources)].flatMap {
+                PendingSources.decode(response: $0)
+            }?.sources.mayContain(identity: source.identity, origin: source.origin)
+        }
+        done(anna, [2])
+        host.lead()
+        #expect(host.takeOutbox().map(\.isOvertaken) == [true, false] && isPending() == true)
+        done(anna, [1, 3])
+        #expect(isPending() == false)
+    }
+
     @Test("a recovered range does not reuse a sequence number that it may have assigned before")
     func recovered() throws {
         var anna = TestClient("anna")

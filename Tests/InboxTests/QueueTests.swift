@@ -449,8 +449,9 @@ struct QueueTests {
         #expect(publish(2) == [.stored])
     }
 
-    @Test("a duplicate is detected however many other sources have published since")
+    @Test("in version 3, a source is evicted after a minute")
     func manySources() throws {
+        host.version = .isolation
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
         let receiver = anna.receiver(qos: 2)
@@ -468,8 +469,9 @@ struct QueueTests {
         #expect(publish(1) == [.stored])
     }
 
-    @Test("a full source list evicts many sources at once, identically on every replica")
+    @Test("in version 3, a full source list evicts the same sources on every replica")
     func fullSources() throws {
+        host.version = .isolation
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
         let receiver = anna.receiver(qos: 2)
@@ -480,6 +482,7 @@ struct QueueTests {
         let last = UInt64(InboxLimits.sourceMarksMax)
         #expect((1..<last).allSatisfy { publish($0, to: host) == [.stored] })
         let restarted = host.rebuilt()
+        restarted.version = .isolation
         let forgotten = UInt64(InboxLimits.sourceMarksKept / 2 + 1)
         for replica in [host, restarted] {
             // The first source fills the list. The second exceeds its limit.

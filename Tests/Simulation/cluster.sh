@@ -2,6 +2,7 @@
 # Seeds of the simulated cluster, a process on each processor: of ten seeds eight run on three
 # nodes, one on five and one on seven. Every hundredth runs twice, and must do the same again.
 # One seed in four also has front nodes, and store nodes among the others.
+# Two in five have tiny tables for deduplication, unless they stay at the oldest version.
 # cluster.sh SIMULATE FIRST COUNT
 set -euo pipefail
 simulate=$1 first=$2 count=$3

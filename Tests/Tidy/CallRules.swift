@@ -13,12 +13,15 @@ enum CallRules {
     }
 
     /// The files that may read a clock. They pass the time on as an argument.
-    static let clockReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/ApusKit/"]
+    static let clockReaders = [
+        "Sources/EventLoops/", "Sources/apus/", "Sources/Ctl/", "Sources/ApusKit/",
+    ]
     /// The files that may use system randomness. They pass a seed on as an argument.
     static let randomReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/Base/Crypto/"]
     /// The files that may use a lock. None of them is on the data plane.
     static let lockHolders = [
         "Sources/Base/Diagnostics/Log", "Sources/Base/Threads/", "Sources/Policy/Shell/",
+        "Sources/NodeSetup/Shell/", "Sources/Ctl/",
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
         // State that other threads pass to a loop, or read from it at startup and shutdown.

@@ -133,10 +133,10 @@ enum Layers {
 
     /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
     static let firstLayerWithCore = 4
-    static let lastLayerWithCore = 8
+    static let lastLayerWithCore = 9
     /// Modules from this layer on may use Foundation, Swift concurrency and packages.
-    static let firstControlPlaneLayer = 9
-    static let firstCommandLineLayer = 11
+    static let firstControlPlaneLayer = 10
+    static let firstCommandLineLayer = 12
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 

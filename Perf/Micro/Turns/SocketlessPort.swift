@@ -46,6 +46,7 @@ final class SocketlessPort: WorkerPort {
     func appendShared(_: ConnectionKey, _: SharedBlock, _: Range<Int>) {}
     func sendNow(_: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int { bytes.count }
     func outputCount(_: ConnectionKey) -> Int { 0 }
+    func stalledOutputBytes(_: ConnectionKey) -> Int? { nil }
     func pauseInput(_: ConnectionKey) {}
     func resumeInput(_: ConnectionKey) {}
     func hasUnreadInput(_: ConnectionKey) -> Bool { false }

@@ -103,6 +103,7 @@ struct MetricsPage {
         add(.drops, drops)
         add(.quotaUsed, used)
         add(.quotaLimit, limits)
+        add(.tenantBuffered, tenants.map { ([$0.name], $0.bufferedBytes) })
     }
 
     // MARK: The format

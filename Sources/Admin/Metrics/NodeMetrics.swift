@@ -32,6 +32,7 @@ struct NodeMetrics: Sendable {
             merged.add(tenant)
             merged.connections = connections
             merged.quotas = tenant.quotas
+            merged.bufferedBytes = tenant.bufferedBytes
             tenants[tenant.name] = merged
         }
         return tenants.values.sorted { $0.name < $1.name }

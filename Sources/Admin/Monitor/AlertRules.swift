@@ -77,6 +77,11 @@ struct AlertRules {
     private mutating func checkStorage(_ node: NodeMetrics) {
         tracker.raise(
             Alert(
+                "RangesNearLimit", "A store has more than 90% of cluster.balancer.rangesMax.",
+                "Raise the limit. Ranges are not merged, and are not split beyond it."),
+            if: node[.rangesUsed] > 90)
+        tracker.raise(
+            Alert(
                 "StorageErrors", "RocksDB has reported errors.",
                 "Check the disk and the kernel log, and then restart the node."
             ).critical, if: node[.rocksErrors] > 0)

@@ -21,6 +21,7 @@ struct MetricsSample {
 
     private static let gauges = named([
         .sessionsLive, .connectionsOpen, .subscriptions, .memoryUsed, .diskFree, .nodes,
+        .memoryBuffered, .memoryBufferBudget,
     ])
     private static let counters = named([
         .publishesIn, .publishesOut, .bytesIn, .bytesOut, .connectionsAccepted,

@@ -4,7 +4,7 @@ import CLinux
 /// threads.
 ///
 /// ```
-///   | references 4 | unused 4 | count 8 | bytes ... |
+///   | references 4 | count 4 | meter 8 | bytes ... |
 /// ```
 /// The handle is a single word, so it can be stored in arena records and mail without ARC. Code
 /// that stores the handle must call `retain`, and must call `release` when it is done. The last
@@ -31,7 +31,8 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     package static func allocate(count: Int) -> SharedBlock {
         let base = UnsafeMutableRawPointer.allocate(byteCount: headerSize &+ count, alignment: 16)
         base.storeBytes(of: 1, as: UInt32.self)
-        base.storeBytes(of: count, toByteOffset: 8, as: Int.self)
+        base.storeBytes(of: UInt32(count), toByteOffset: 4, as: UInt32.self)
+        base.storeBytes(of: nil, toByteOffset: 8, as: MemoryMeter?.self)
         return SharedBlock(base: base)
     }
 
@@ -46,7 +47,19 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     package var address: UInt { UInt(bitPattern: base) }
 
     @inlinable
-    package var count: Int { base.load(fromByteOffset: 8, as: Int.self) }
+    package var count: Int { Int(base.load(fromByteOffset: 4, as: UInt32.self)) }
+
+    @inlinable
+    var meter: MemoryMeter? { base.load(fromByteOffset: 8, as: MemoryMeter?.self) }
+
+    /// Charges the block to `meter` until it is freed, unless it is charged already. No other
+    /// thread may hold the block yet.
+    @inlinable
+    package func charge(to meter: MemoryMeter) {
+        guard self.meter == nil else { return }
+        base.storeBytes(of: meter, toByteOffset: 8, as: MemoryMeter?.self)
+        meter.add(Self.headerSize &+ count)
+    }
 
     @inlinable
     package var bytes: UnsafeRawBufferPointer {
@@ -68,11 +81,16 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     package func release() {
         let before = apus_atomic_sub_u32(counter, 1)
         invariant(before > 0, "shared block released too many times")
-        if before == 1 { base.deallocate() }
+        if before == 1 { free() }
     }
 
-    /// The current reference count. For tests and diagnostics only, because it may change at any
-    /// time.
+    @usableFromInline @inline(never)
+    func free() {
+        meter?.subtract(Self.headerSize &+ count)
+        base.deallocate()
+    }
+
+    /// The current reference count. Another thread that holds the block may change it at any time.
     @usableFromInline
     package var references: Int { Int(apus_atomic_load_u32(counter)) }
 

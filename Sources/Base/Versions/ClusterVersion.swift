@@ -15,6 +15,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     package static let rollingUpgrades = ClusterVersion(rawValue: 2)
     /// Nodes exchange `MessageKind.isolation`.
     package static let isolation = ClusterVersion(rawValue: 3)
+    /// Marks of QoS 2 last until their messages are done, and queues may outgrow default limits.
+    package static let budgets = ClusterVersion(rawValue: 4)
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

@@ -6,10 +6,15 @@ import Base
 ///   output chain:  encrypted, being sent -> encrypted -> plain -> plain        before a flush
 ///                  encrypted, being sent -> encrypted -> encrypted             after
 /// ```
+/// A large shared block is encrypted only as fast as the peer reads it, so that its receivers do
+/// not each hold a copy.
+///
 /// Invariant: an encrypted segment never follows a plaintext segment.
 extension EventLoop {
     /// The number of encrypted bytes to collect in one output block.
     private static var sealedBlockMax: Int { 256 * 1024 }
+    /// The encrypted bytes that all receivers of a shared block should hold together.
+    private static var sealedSharedBytes: Int { 16 << 20 }
 
     func beginHandshake(_ index: Int32, _ arrival: Int32) {
         let record = table[index]
@@ -78,32 +83,67 @@ extension EventLoop {
         announce(index, arrival: arrival)
     }
 
-    /// Replaces the plaintext part of the output chain with its encrypted form.
-    func sealOutput(_ index: Int32) {
-        guard !sealPlain(table[index]) else { return }
-        beginClose(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
+    /// Replaces the plaintext part of the output chain, or its start, with its encrypted form.
+    func sealOutput(_ index: Int32) -> Bool {
+        let record = table[index]
+        guard hasPlain(record) else { return true }
+        guard sealPlain(record) else {
+            beginClose(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
+            return false
+        }
+        if record.pointee.flags.contains(.reported), !hasPlain(record) { sendCloseNotify(index) }
+        return true
     }
 
-    /// Encrypts the plaintext segments. Returns false if the session can no longer send, in which
-    /// case the unencrypted bytes are dropped.
+    private func hasPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        record.pointee.outputTail >= 0
+            && !segments[pointer: record.pointee.outputTail].pointee.isSealed
+    }
+
+    /// Encrypts plaintext segments, so that the chain starts with encrypted bytes. Returns false if
+    /// the session can no longer send, in which case the unencrypted bytes are dropped.
     private func sealPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
-        guard record.pointee.outputTail >= 0,
-            !segments[pointer: record.pointee.outputTail].pointee.isSealed
-        else { return true }
+        let tail = record.pointee.outputTail
         var next = detachPlain(record)
-        var isSealed = true
+        let isSending = record.pointee.outputHead >= 0
+        var (isSealed, sealedCount) = (true, 0)
         while next >= 0 {
-            let segment = segments.remove(next)
+            let segment = segments[pointer: next].pointee
+            var count = Int(segment.end - segment.start)
+            if segment.shared != 0, isSealed {
+                count =
+                    isSending ? 0 : min(count, max(Self.sealedMax(of: segment) - sealedCount, 0))
+            }
             let bytes = UnsafeRawBufferPointer(
-                start: segment.base + Int(segment.start), count: Int(segment.end - segment.start))
-            record.pointee.outputCount -= bytes.count
+                start: segment.base + Int(segment.start), count: count)
+            record.pointee.outputCount -= count
+            sealedCount += count
             isSealed = isSealed && sealParts(bytes, record)
-            freeBytes(of: segment)
-            next = segment.next
+            segments[pointer: next].pointee.start += Int32(count)
+            if count == segment.end - segment.start {
+                freeBytes(of: segments.remove(next))
+                next = segment.next
+            } else if isSealed, tls.finish(record.pointee.stageSlot) {
+                break
+            } else {
+                isSealed = false
+            }
         }
         isSealed = tls.finish(record.pointee.stageSlot) && isSealed
         _ = takeSealed(record)
-        return isSealed
+        guard next >= 0 else { return isSealed }
+        segments[pointer: record.pointee.outputTail].pointee.next = next
+        record.pointee.outputTail = tail
+        segments[pointer: tail].pointee.spare = -1
+        return true
+    }
+
+    /// The plaintext that fills one pooled block when it is encrypted. The more connections share
+    /// the segment's bytes, the smaller the block.
+    private static func sealedMax(of segment: OutputSegment) -> Int {
+        let share = sealedSharedBytes / SharedBlock(address: segment.shared).references
+        let block = BlockPool.capacity(holding: min(max(share, 4_096), sealedBlockMax))
+        return block - block / 32
     }
 
     /// Encrypts one block's worth of bytes at a time. A large payload is a single segment, and the
@@ -190,7 +230,9 @@ extension EventLoop {
     /// alert is the last thing that the peer receives.
     func sendCloseNotify(_ index: Int32) {
         let record = table[index]
-        _ = sealPlain(record)
+        if hasPlain(record) { _ = sealPlain(record) }
+        // `sealOutput` calls this again after the last plaintext.
+        guard !hasPlain(record) else { return }
         tls.shutDown(record.pointee.stageSlot)
         _ = takeSealed(record)
     }

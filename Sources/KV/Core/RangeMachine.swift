@@ -98,6 +98,9 @@ package protocol RangeMachine: AnyObject {
     /// The amount of replicated state. Takes constant time.
     var size: RangeSize { get }
 
+    /// The part of `size` that belongs to the largest record, which no split can divide.
+    var largestRecordBytes: Int { get }
+
     /// Whether this replica's memory has no room for more keys. That differs between replicas, so
     /// the leader writes its value into the log: see `ApplyPosition.isLeaderFull`.
     var isFull: Bool { get }
@@ -169,6 +172,7 @@ extension RangeMachine {
     package var isFull: Bool { false }
     /// Zero by default, for machines that are never split by size.
     package var size: RangeSize { RangeSize() }
+    package var largestRecordBytes: Int { 0 }
     /// Splits in one step by default, for machines that are always small.
     package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         splitOff(at: key, output: output)

@@ -420,7 +420,9 @@ extension NodeOptions {
             makeDistMachine(descriptor, seed)
         case .inbox:
             InboxMachine(
-                options: InboxMachine.Options(home: address, hashSeed: seed, usage: usage))
+                options: InboxMachine.Options(
+                    home: address, hashSeed: seed, usage: usage,
+                    marksKept: fanOut.deduplication.marksKept))
         case .retain: RetainMachine(usage: usage)
         // Also needed on a node that is now standalone, because the range's log continues and is
         // still truncated.

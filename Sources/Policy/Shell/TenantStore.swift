@@ -9,6 +9,8 @@ package final class TenantStore: Sendable {
     /// Cell 0 is the epoch. Cell 1 is the number of updates that were recorded in `changes`.
     private let published = AtomicCells(count: 2)
     private let changes = Guarded<[TenantChange]>([])
+    /// Numbered by epoch.
+    private let log = Guarded(RestrictionLog())
 
     package init(_ table: TenantTable = TenantTable()) {
         published.publish(0, table.epoch)
@@ -26,27 +28,46 @@ package final class TenantStore: Sendable {
 
     package func admits(_ tenant: TenantName) -> Bool { table.withLock { $0.admits(tenant) } }
 
-    /// A copy of the whole table.
+    /// The whole table. A change copies it while a snapshot exists.
     package var snapshot: TenantTable { table.withLock { $0 } }
+
+    package func snapshot(of tenant: TenantName) -> TenantTable {
+        table.withLock { $0.restricted(to: tenant) }
+    }
 
     /// Replaces the table with the result of applying `change` to it.
     package func replace(_ change: (TenantTable) -> TenantTable) {
         let (before, after) = table.withLock { table in
             let before = table
             table = change(table)
-            published.publish(0, table.epoch)
+            publish(table.epoch, for: nil)
             return (before, table)
         }
         note(before, after)
     }
 
-    /// Replaces the settings that come from the replicated configuration.
-    func replaceStored(_ settings: [TenantName: TenantOverrides]) {
-        replace { table in
-            var table = table
-            table.replaceStored(settings)
-            return table
+    /// Takes the changes of the replicated configuration. Each costs the same however many tenants
+    /// there are, because the table is not copied.
+    func replaceStored(_ settings: [(TenantName, TenantOverrides?)]) {
+        for (name, overrides) in settings {
+            let (before, after) = table.withLock { table in
+                let before = table.settings(for: name)
+                table.replaceStored(overrides, for: name)
+                publish(table.epoch, for: name)
+                return (before, table.settings(for: name))
+            }
+            if let change = TenantChange(name, before, after) { note([change]) }
         }
+    }
+
+    private func publish(_ epoch: UInt64, for tenant: TenantName?) {
+        log.withLock { $0.add(epoch, for: tenant) }
+        published.publish(0, epoch)
+    }
+
+    /// The tenants whose settings may have changed since `epoch`, or nil for all.
+    package func changed(since epoch: UInt64) -> [TenantName]? {
+        log.withLock { $0.tenants(after: epoch) }
     }
 
     /// Changes the table and publishes its epoch.
@@ -56,7 +77,7 @@ package final class TenantStore: Sendable {
         let (before, after, outcome) = table.withLock { table in
             let before = table
             let outcome = Result { () throws(SettingError) -> R in try change(&table) }
-            published.publish(0, table.epoch)
+            publish(table.epoch, for: nil)
             return (before, table, outcome)
         }
         note(before, after)
@@ -70,7 +91,10 @@ package final class TenantStore: Sendable {
         let found = after.names(differingFrom: before).lazy.compactMap { name in
             TenantChange(name, before.settings(for: name), after.settings(for: name))
         }
-        let most = Array(found.prefix(TenantChange.keptMax))
+        note(Array(found.prefix(TenantChange.keptMax)))
+    }
+
+    private func note(_ most: [TenantChange]) {
         guard !most.isEmpty else { return }
         changes.withLock { changes in
             changes.append(contentsOf: most.prefix(TenantChange.keptMax - changes.count))

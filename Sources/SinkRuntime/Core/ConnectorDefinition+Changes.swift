@@ -3,7 +3,10 @@ import Sinks
 
 extension ConnectorDefinition {
     /// The record that stores this definition. `new` is the one to use if there is no `old` one.
-    func replacing(_ old: StoredConnector?, by new: StoredConnector, among all: [StoredConnector])
+    func replacing(
+        _ old: StoredConnector?, by new: StoredConnector, among all: [StoredConnector],
+        partitionsMax: Int = SinkLimits.partitionsMax
+    )
         throws(SinkError) -> StoredConnector
     {
         var record = old ?? new
@@ -19,10 +22,10 @@ extension ConnectorDefinition {
                 "\(field), and cannot be changed; keep it, or create another \(record.role)")
         }
         let total = all.reduce(new.partitions) { $0 + $1.partitions }
-        guard old != nil || total <= SinkLimits.partitionsMax else {
+        guard old != nil || total <= partitionsMax else {
             throw SinkError(
                 .quotaExceeded,
-                "all sinks together would have more than \(SinkLimits.partitionsMax) partitions; "
+                "all sinks together would have more than \(partitionsMax) partitions; "
                     + "use fewer, or delete a sink")
         }
         for other in all where other.key != new.key && !other.isDeleted {

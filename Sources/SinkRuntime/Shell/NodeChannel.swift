@@ -159,8 +159,10 @@ final class NodeChannel: Sendable {
         switch outcome {
         case .conflict: return nil
         case .full:
-            let most = StoredLimits.countMax(of: .connector)
-            throw SinkError(.quotaExceeded, "there are \(most) sinks and sources; delete some")
+            let most = configuration.snapshot.count(of: .connector)
+            throw SinkError(
+                .quotaExceeded,
+                "there are \(most) sinks and sources; delete some, or finalize the upgrade")
         case .applied(let revision, _):
             let deadline = EventLoop.clock + SinkLimits.requestTime
             while configuration.snapshot.revision < revision {

@@ -54,7 +54,15 @@ package struct SinkAdministration {
         var isNew = false
         let stored = try update(new.name, if: condition) { old, all throws(SinkError) in
             isNew = old == nil
-            return try definition.replacing(old, by: new, among: all.connectors.map(\.record))
+            let most = channel.configuration.connectorsMax
+            if isNew, all.count(of: .connector) >= most {
+                throw SinkError(
+                    .quotaExceeded,
+                    "there are \(most) sinks and sources; delete some, or raise sinks.countMax")
+            }
+            return try definition.replacing(
+                old, by: new, among: all.connectors.map(\.record),
+                partitionsMax: max(SinkLimits.partitionsMax, most))
         }
         return (try waitUntilInForce(stored), isNew)
     }

@@ -26,6 +26,7 @@ package final class SinkEnvironment: Sendable {
         self.node = node
         self.options = options
         self.factory = factory
+        gateway.configuration.connectorsMax = options.countMax
     }
 
     var isStopping: Bool {

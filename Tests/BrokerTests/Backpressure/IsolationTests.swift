@@ -142,6 +142,37 @@ struct IsolationTests {
         #expect(rig.count(.queueNearlyFull) > 0 && rig.count(.subscriberIsolated) == 0)
     }
 
+    @Test(
+        "a publisher's echo and a QoS 0 watcher do not isolate a persistent backend",
+        arguments: [0, 600] as [UInt32], ["q", "$share/w/q", "$oshare/w/q"])
+    func noWitness(expiry: UInt32, filter: String) throws {
+        let rig = try Self.rig(nodes: 3)
+        let slow = rig.stalledSubscriber(.persistentSession)
+        #expect(
+            rig.subscribe(rig.connect("watcher", to: 2, expiry: expiry), filter, qos: .atMostOnce)
+                == "0x0")
+        let device = Device(rig.connect("device", expiry: expiry))
+        #expect(rig.subscribe(device.client, "q") == "0x2")
+        rig.run(device, beside: [slow], milliseconds: 5_000)
+        #expect(rig.count(.queueNearlyFull) > 0 && rig.count(.subscriberIsolated) == 0)
+    }
+
+    @Test("an isolation lasts while there is a witness, and ends when it leaves")
+    func endsWithWitness() throws {
+        let rig = try Self.rig()
+        let slow = rig.stalledSubscriber(.persistentSession)
+        let fast = rig.fastSubscriber()
+        let device = Device(rig.connect("device"))
+        rig.run(device, beside: [slow], milliseconds: 4_000)
+        #expect(rig.run(device, beside: [slow], milliseconds: 8_000) > 400)
+        rig.end(fast)
+        rig.run(device, beside: [slow], milliseconds: 4_000)
+        let dropped = rig.drops(.overflow)
+        #expect(rig.run(device, beside: [slow], milliseconds: 12_000) > 0)
+        #expect(dropped > 0 && rig.drops(.overflow) == dropped && rig.end(of: slow) == nil)
+        #expect(rig.count(.subscriberIsolated) == 1)
+    }
+
     @Test("the budgets of slow subscribers that fall behind one after another do not add up")
     func succession() throws {
         let rig = try Self.rig(["SlowConsumerBudgetSeconds": "3"])

@@ -36,12 +36,27 @@ struct TenantBacklogTests {
         for client in sessions(rig, 20, "all") { rig.end(client) }
         let backend = sessions(rig, 1, "live")[0]
         let publisher = rig.connect("publisher")
-        let codes = (0..<15).map { rig.publish(publisher, "all", "\($0)" + padding) }
-        #expect(codes.prefix(9).allSatisfy { $0 == "0x0" } && codes.last == "0x97")
-        #expect(rig.used(.totalPersistentSessionSpaceBytes) < Self.quota * 5 / 4)
+        let codes = (0..<70).map { rig.publish(publisher, "all", "\($0)" + padding) }
+        #expect(codes.prefix(25).allSatisfy { $0 == "0x0" } && codes.last == "0x97")
+        #expect(rig.used(.totalPersistentSessionSpaceBytes) < Self.quota)
         #expect(rig.drops(.queueBudget) == 20 * codes.count { $0 == "0x97" })
         #expect(rig.publish(publisher, "live", padding) == "0x0")
         #expect(rig.settle { backend.received.count == 1 })
+    }
+
+    @Test("one fan-out cannot pass the quota, and the log names the quota")
+    func oneFanOut() throws {
+        let rig = try rig(["TotalPersistentSessionSpaceBytes": "\(Self.quota)"])
+        for client in sessions(rig, 40, "all") { rig.end(client) }
+        let publisher = rig.connect("publisher")
+        #expect(rig.publish(publisher, "all", String(repeating: padding, count: 150)) == "0x97")
+        let kinds = [EventKind.storedDropped, .publishRefused]
+        let named = rig.rig.events.filter { kinds.contains($0.event.kind) }.map {
+            $0.cause?.options
+        }
+        #expect(Set(named) == [["TotalPersistentSessionSpaceBytes"]])
+        #expect(rig.publish(publisher, "all", String(repeating: padding, count: 20)) == "0x0")
+        #expect(rig.used(.totalPersistentSessionSpaceBytes) < Self.quota)
     }
 
     @Test("connected subscribers that never acknowledge cannot exceed the quota by much")
@@ -49,7 +64,7 @@ struct TenantBacklogTests {
         let rig = try rig(["TotalPersistentSessionSpaceBytes": "\(Self.quota)"])
         for client in sessions(rig, 20, "all") { client.acknowledges = false }
         let publisher = rig.connect("publisher")
-        for number in 0..<20 { _ = rig.publish(publisher, "all", "\(number)" + padding) }
+        for number in 0..<120 { _ = rig.publish(publisher, "all", "\(number)" + padding) }
         #expect(rig.used(.totalPersistentSessionSpaceBytes) < Self.quota * 3 / 2)
     }
 
@@ -59,7 +74,7 @@ struct TenantBacklogTests {
         for client in sessions(rig, 40, "all") { rig.end(client) }
         rig.end(sessions(rig, 1, "own", user: "quiet/ann")[0])
         let noisy = rig.connect("noisy")
-        let codes = (0..<30).map { rig.publish(noisy, "all", "\($0)" + padding) }
+        let codes = (0..<220).map { rig.publish(noisy, "all", "\($0)" + padding) }
         #expect(codes.last == "0x97")
         let quiet = rig.connect("quiet", user: "quiet/ann")
         let large = String(repeating: padding, count: 10)

@@ -23,11 +23,16 @@ struct SeenSourcesTests {
             others == [true, true, true], "other incarnations of the outbox, and another outbox")
     }
 
-    @Test("memory is bounded, and the most recent sources are remembered")
+    @Test("a source is forgotten only after a survey has found it done")
     func bounded() {
-        var seen = SeenSources(generationMax: 4)
-        let taken = (Array(1...9) + Array(5...9) + [1]).map { seen.take(Self.source($0, 1)) }
-        #expect(taken[..<9].allSatisfy { $0 } && taken[14], "new, or long forgotten")
-        #expect(taken[9..<14].allSatisfy { !$0 })
+        var seen = SeenSources(generationMax: 2)
+        func take() -> [Bool] { (1...9).map { seen.take(Self.source(100, 1, origin: $0)) } }
+        #expect(take().allSatisfy { $0 } && seen.wantsSurvey)
+        seen.beginSurvey()
+        #expect(take().allSatisfy { !$0 })
+        var pending = PendingSources()
+        pending.insert(1)
+        seen.endSurvey(pending)
+        #expect(take() == [false] + repeatElement(true, count: 8))
     }
 }

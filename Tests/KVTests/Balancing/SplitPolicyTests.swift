@@ -88,6 +88,18 @@ struct SplitPolicyTests {
             action { ($0.hasSpareLoop, $0.bytes, $0.keys) = (false, 1 << 30, 2) } == "split at []")
     }
 
+    @Test("one long queue, and load on many retain ranges, cause no split")
+    func withoutGain() {
+        #expect(
+            action {
+                ($0.sustainedLoad, $0.bytes, $0.keys, $0.largestKeyBytes) = (
+                    0, 700 << 20, 9, 600 << 20
+                )
+            } == "postpone")
+        #expect(action { ($0.store, $0.rangeCount) = (.retain, 15) } == "split at [7]")
+        #expect(action { ($0.store, $0.rangeCount) = (.retain, 16) } == "postpone")
+    }
+
     @Test("a limit of zero disables a policy")
     func disabled() {
         var range = busy

@@ -72,12 +72,13 @@ package struct GroupJournal: Sendable {
     // MARK: Checks
 
     /// Returns a failure for each duplicate that is not allowed.
-    /// - QoS 2 is delivered exactly once, except in an ordered group when leaders change.
+    /// - QoS 2 is delivered exactly once, except to an ordered group before the upgrade.
     /// - QoS 1 may be delivered again if the connection that received it has closed, if its
     ///   publisher resent it, or if leaders have changed. Only the leader knows which member holds
     ///   a message.
     package func repeats(
-        isRepeated: (String) -> Bool, mayComeAgain: (String, Int) -> Bool
+        precedesUpgrade: (String) -> Bool = { _ in false }, isRepeated: (String) -> Bool,
+        mayComeAgain: (String, Int) -> Bool
     ) -> [String] {
         var failures: [String] = []
         for (payload, list) in copies.sorted(by: { $0.key < $1.key }) where list.count > 1 {
@@ -87,7 +88,7 @@ package struct GroupJournal: Sendable {
             case .atMostOnce: isExcused = false
             case .exactlyOnce:
                 isExcused =
-                    filter.hasPrefix("$oshare/")
+                    precedesUpgrade(payload) && filter.hasPrefix("$oshare/")
                     && mayComeAgain(payload, list[list.count - 1].step)
             case .atLeastOnce:
                 isExcused =

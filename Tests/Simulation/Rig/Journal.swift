@@ -31,6 +31,8 @@ package struct Journal: Sendable {
     package var allowsRefusals = false
     /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
     package var allowsFullQueues = false
+    /// The step in which every worker first had `ClusterVersion.budgets`.
+    package var upgradedAt = Int.max
     /// No member of a group leaves, so no message is redelivered to another one.
     package var checksOrderOfMembers = false
     /// Payloads that their publishers sent again after a reconnect.
@@ -85,6 +87,9 @@ package struct Journal: Sendable {
     }
 
     package mutating func recordMove(_ step: Int) { moves.append(step) }
+
+    /// Whether a message was sent in a version in which QoS 2 may reach an ordered group twice.
+    func precedesUpgrade(_ payload: String) -> Bool { sent[payload]?.step ?? .max < upgradedAt }
 
     /// Whether a QoS 2 message may be delivered again to members of an ordered group. That is
     /// allowed if the node that was forwarding it crashed or lost leadership, because the next
@@ -171,6 +176,7 @@ package struct Journal: Sendable {
             let isExcused =
                 message.qos == .atLeastOnce
                 || message.qos == .exactlyOnce && actor.isOrderedMember
+                    && precedesUpgrade(message.payload)
                     && mayComeAgain(message.payload, at: step)
             if !isFirst, !isExcused {
                 fail("\(actor.client.clientID) received \(message.payload) twice")

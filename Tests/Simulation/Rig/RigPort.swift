@@ -181,6 +181,10 @@ package final class RigPort: WorkerPort {
         return self[connection]?.output.count ?? 0
     }
 
+    package func stalledOutputBytes(_ connection: ConnectionKey) -> Int? {
+        outputCount(connection) > 0 ? outputCount(connection) : nil
+    }
+
     package func close(_ connection: ConnectionKey, afterFlush: Bool) {
         invariant(!isClaimed(connection), "closed while output is claimed")
         if !afterFlush { self[connection]?.output = [] }

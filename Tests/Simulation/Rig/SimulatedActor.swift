@@ -35,6 +35,8 @@ package final class SimulatedActor {
     /// The step of the first SUBACK on each connection. Key 0 stands for all connections of a
     /// persistent session.
     package private(set) var firstSubscribed: [Int: Int] = [:]
+    /// For each key of `firstSubscribed`, the last step in which its connection was open.
+    private var lastOpen: [Int: Int] = [:]
     private var serials: [String: Int] = [:]
     /// The step in which each received message arrived.
     package private(set) var receivedAt: [Int] = []
@@ -74,6 +76,10 @@ package final class SimulatedActor {
     package var isSettled: Bool {
         canAct && client.sending.isEmpty && asked == nil
             && (kind == .publisher || subscribedSince != nil)
+    }
+
+    func wasSubscribed(from first: Int, through last: Int) -> Bool {
+        firstSubscribed.contains { $0.value < first && last < lastOpen[$0.key] ?? 0 }
     }
 
     // MARK: Acting
@@ -143,6 +149,9 @@ package final class SimulatedActor {
             acknowledgedAt.append(step)
         }
         watchAbandoned(step, &journal)
+        if client.isConnected, let link = client.link, rig.isOpen(link) {
+            lastOpen[isStored ? 0 : client.connectionCount] = step
+        }
         if !hasHandledConnack, client.isConnected { handleConnack(&journal) }
         if let asked, let codes = client.responses[asked] {
             self.asked = nil

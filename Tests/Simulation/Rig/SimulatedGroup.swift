@@ -43,7 +43,8 @@ package final class SimulatedGroup {
                         || members.contains { $0.mayHaveHeld(message.step) }
                 })
             + self.journal.repeats(
-                isRepeated: repeated.contains, mayComeAgain: journal.mayComeAgain)
+                precedesUpgrade: journal.precedesUpgrade, isRepeated: repeated.contains,
+                mayComeAgain: journal.mayComeAgain)
         for failure in failures { journal.fail(failure) }
     }
 }

@@ -93,6 +93,7 @@ package final class SimulationRun {
             // Other seeds keep the commands that hold many receivers.
             if seed % 3 == 1 { (parts.fanOut.storedSlice, parts.fanOut.storedWindow) = (2, 32) }
         }
+        if seed % 5 < 2, !parts.versions.isEmpty { parts.fanOut.deduplication = .tiny }
         rig = Rig(seed: seed, parts)
         admin = RigAdminClient(rig)
         manager = SimulatedOperator(rig, admin, seed: seed)
@@ -292,6 +293,11 @@ package final class SimulationRun {
             Self.setQueues(tenants, options.queueLength + step / 500 % 2, options)
         }
         rig.step()
+        if journal.upgradedAt == .max,
+            rig.rigWorkers.allSatisfy({ $0.worker.sendBuffer.versions.active >= .budgets })
+        {
+            journal.upgradedAt = step
+        }
         for willClient in willClients { willClient.recordMajorityStop() }
         if step % 100 == 0, let violation = rig.roleViolations.first { journal.fail(violation) }
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
@@ -450,7 +456,15 @@ package final class SimulationRun {
         retained.repeated = repeated
         retained.areClocksApart = rig.areClocksApart
         for retainedChecker in retainedCheckers { retainedChecker.verify(&retained) }
+        checkBooks()
         checkFaultCoverage()
+    }
+
+    /// A node loses its counters when it dies, so only runs without a death are checked.
+    private func checkBooks() {
+        guard rig.deaths == 0, options.stepsBetweenDeaths == 0 else { return }
+        let books = DeliveryBooks(actors, journal)
+        for failure in books.failures(in: rig) { journal.fail(failure) }
     }
 
     /// Fails the run if a configured fault or workload never occurred, because such a run does not

@@ -251,3 +251,11 @@ tests:
       - expr: count by (job) (ALERTS{alertname="ApusSinkDeadLetters", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_ranges_used_percent{job="bad", instance="bad"}', values: 95x20}
+      - {series: 'apus_ranges_used_percent{job="good", instance="good"}', values: 2x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusRangesNearLimit", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]

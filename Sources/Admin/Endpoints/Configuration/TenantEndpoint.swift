@@ -99,7 +99,7 @@ enum TenantEndpoint {
         try request.allowQuery()
         let name = try request.tenant(named: request.parameters[0])
         let stored = try request.storedConfiguration()
-        let table = request.configurationStore.tenants.snapshot
+        let table = request.configurationStore.tenants.snapshot(of: name)
         // A key from a file is no record, but shows that its tenant is in use.
         let isOwn = request.caller.tenant != nil && table.admits(name)
         if !table.isKnown(name), !isOwn,
@@ -194,7 +194,7 @@ enum TenantEndpoint {
     ) -> APIResponse {
         let store = request.configurationStore
         var view = View(tenant.name, tenant.settings, applied.revision, store.snapshot)
-        view.addAllSettings(tenant.name, store.tenants.snapshot)
+        view.addAllSettings(tenant.name, store.tenants.snapshot(of: tenant.name))
         let warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
         view.warnings = warnings.isEmpty ? nil : warnings
         return applied.response(view)

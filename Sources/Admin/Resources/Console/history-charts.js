@@ -79,7 +79,10 @@ const charts = [
   },
   {
     title: "Memory in MiB", format: compact, leastMaximum: 4,
-    series: () => [["used", ({ gauges }) => gauges.memory_used_bytes / 2 ** 20]],
+    series: () => [
+      ["used", ({ gauges }) => gauges.memory_used_bytes / 2 ** 20],
+      ["unsent messages", ({ gauges }) => gauges.memory_buffered_bytes / 2 ** 20],
+    ],
   },
 ];
 

@@ -45,4 +45,10 @@ enum TimerKind: UInt32 {
     /// The next tick of a rebalance, and the next slice of its search for clients.
     case rebalance = 41
     case shed = 42
+    /// The next step of a `SourceSurvey`.
+    case sourceSurvey = 43
+    /// Measures the buffers that tenants hold.
+    case memoryReview = 44
+    /// Inserts the large retained messages that persistent sessions share.
+    case sharedReplays = 45
 }

@@ -74,7 +74,13 @@ extension Worker {
         case .cleanDelays: withSession(SessionRef(token: due.token)) { checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
-        case .delayReview: reviewDelays()
+        case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
+        case .sourceSurvey: survey.timerFired()
+        case .memoryReview: reviewMemory()
+        case .sharedReplays:
+            for shared in replays.shared.takeDue() {
+                withExtendedLifetime(shared.record) { storeReplayed($0.block, for: shared.copies) }
+            }
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
             withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }

@@ -59,6 +59,8 @@ package final class Worker {
 
     // The node.
     var overload: OverloadController
+    var storageReads = StorageReads()
+    var sharedRecords = SharedRecords()
     var draining = DrainController()
     var authorizations: AuthorizationTracker
     var sweep = SettingsSweep()
@@ -108,7 +110,8 @@ package final class Worker {
     /// while `fanOuts` is not empty.
     var sliceAbove: Int
     var deferred = DeferredDeliveries()
-    var seenSources = SeenSources(generationMax: WorkerLimits.seenSourcesMax)
+    var seenSources: SeenSources
+    let survey = SourceSurvey()
 
     // Backpressure.
     var cleanBackpressure = CleanSessionBackpressure()
@@ -122,7 +125,7 @@ package final class Worker {
     var receiverList: [StoredReceiver] = []
     var acknowledging = AcknowledgingSessions()
     /// One queue for each publisher whose outbox this worker fans out.
-    var outboxQueues = OutboxDispatchQueues(keptMax: WorkerLimits.outboxQueuesMax)
+    var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
 
     // Sinks and sources.
@@ -168,6 +171,9 @@ package final class Worker {
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
         wills = WillDispatch(startedAt: parts.wallTime)
+        seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
+        outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)
+        survey.worker = self
         admin.worker = self
         flapping.worker = self
         rebalancer.worker = self
@@ -238,6 +244,7 @@ package final class Worker {
         client.tick(now: now, completions: completions)
         drainCompletions()
         reviewInputGates()
+        if storageReads.hasWaiters { resumeStorageReads() }
         let isReplaying = replays.hasWaitingForTurn && advanceReplays()
         flushAcknowledgements()
         if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
@@ -248,6 +255,7 @@ package final class Worker {
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if cleanBackpressure.hasDue { sendDueAcknowledgements() }
         routing.confirmPatches(sendBuffer)
+        if seenSources.wantsSurvey { survey.addSeenSources() }
         if routing.hasNewTopics { queryNewTopics() }
         if client.streams.nextDeadline <= now { reviewStreams() }
         if !departures.isEmpty { advanceDepartures() }
@@ -255,6 +263,7 @@ package final class Worker {
         acknowledging.endTurn()
         if tenants.hasUnpublishedUsage { tenants.publishUsage(to: nodeLoad) }
         output.settleAll()
+        if output.memory.isDue { publishMemory() }
         return hasMore || isReplaying || !operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges && pausedPublishers.hasRangeWithRoom(in: client)
             || !evictions.isEmpty && evictions.needsTurn(sessions, now: now)

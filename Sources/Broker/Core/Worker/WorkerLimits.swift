@@ -39,6 +39,16 @@ package enum WorkerLimits {
     /// The maximum number of slow readers that each memory check disconnects while memory is
     /// exhausted.
     package static let shedPerCheck = 64
+    /// The interval at which buffers are measured while any exist, and the outputs measured at
+    /// once.
+    package static let memoryReviewInterval = Duration.milliseconds(50)
+    package static let backlogsPerReview = 4_096
+    /// How long a client may read nothing while other clients wait for the memory that it holds.
+    package static let heldMemoryStallMax = Duration.seconds(20)
+    /// The bytes of backlogs that one tenant's sessions may be fetching from storage on a worker.
+    package static let storageReadBytesMax = 2 << 20
+    /// How long the replays of one large retained message are collected for one insert.
+    package static let sharedReplayDelay = Duration.milliseconds(500)
     /// Unsent output bytes above which QoS 1 and 2 messages wait in the session's queue.
     package static let outputHighWatermark = 1 << 20
     /// Unsent output bytes above which QoS 0 is dropped. This is well above the high watermark, so
@@ -70,13 +80,8 @@ package enum WorkerLimits {
     /// each page costs in addition.
     package static let replayVisitsPerTurn = 4_096
     package static let replayPageVisits = 8
-    /// The number of wildcard pages that one tenant may have requested from other workers.
+    /// The number of small pages that one tenant may have requested from other workers.
     package static let replayQueriesMax = 128
-    /// The maximum number of outbox sources that are remembered.
-    package static let outboxQueuesMax = 65_536
-    /// The number of outbox sources, in each of two generations, that are tracked to deduplicate
-    /// messages for connected sessions.
-    package static let seenSourcesMax = 16_384
     /// The number of recently retained messages, in each of two generations, that are tracked so
     /// that a session does not get them twice.
     package static let replayedVersionsMax = 16_384

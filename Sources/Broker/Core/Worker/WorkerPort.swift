@@ -34,6 +34,9 @@ package protocol WorkerPort: AnyObject {
     func sendNow(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int
     /// The number of output bytes that the peer has not yet accepted.
     func outputCount(_ connection: ConnectionKey) -> Int
+
+    /// The memory of that output apart from shared blocks, or nil unless it waits for the peer.
+    func stalledOutputBytes(_ connection: ConnectionKey) -> Int?
     /// Closes now, or once everything appended has been sent.
     func close(_ connection: ConnectionKey, afterFlush: Bool)
     /// Pause and resume the delivery of input. Bytes that arrived during the pause are delivered on

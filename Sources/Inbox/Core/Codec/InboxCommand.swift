@@ -25,12 +25,13 @@ package enum InboxCommand: Equatable, Sendable {
     case limits(LimitsCommand)
     case pageIn(PageInCommand)
     case groupPresence(GroupPresenceCommand)
+    case forgetSources(ForgetSourcesCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
         case attach = 1, detach, subscribe, unsubscribe, completeIntents, insert, acknowledge
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
-        case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence
+        case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
     }
 
     var kind: Kind {
@@ -54,6 +55,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .limits: .limits
         case .pageIn: .pageIn
         case .groupPresence: .groupPresence
+        case .forgetSources: .forgetSources
         }
     }
 
@@ -88,6 +90,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .limits(let command): command.encode(into: &writer)
         case .pageIn(let command): command.encode(into: &writer)
         case .groupPresence(let command): command.encode(into: &writer)
+        case .forgetSources(let command): command.encode(into: &writer)
         }
     }
 
@@ -124,6 +127,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .limits: .limits(LimitsCommand(&fields))
             case .pageIn: .pageIn(PageInCommand(&fields))
             case .groupPresence: .groupPresence(GroupPresenceCommand(&fields))
+            case .forgetSources: .forgetSources(ForgetSourcesCommand(&fields))
             }
         return fields.isValid ? command : nil
     }

@@ -61,15 +61,18 @@ package enum InboxLimits {
     /// The timeout after which the home worker takes over an intent whose carrier is alive but has
     /// not completed it.
     package static let abandonedMilliseconds: UInt64 = 60_000
-    /// A receiver deduplicates outbox messages by publisher. It remembers up to `sourceMarksKept`
-    /// publishers regardless of age, and up to `sourceMarksMax` including those whose messages may
-    /// still be resent. The least recently used publishers are evicted first.
+    /// A queue with more marks has those deleted whose messages are done.
     package static let sourceMarksKept = 1024
+    /// The marks that one `forgetSources` command visits, and the time after which a leader asks
+    /// for the command again.
+    package static let marksPerSweep = 4_096
+    package static let sweepRetryMilliseconds: UInt64 = 600_000
+    /// Before `ClusterVersion.budgets`, the most marks of a queue.
     package static let sourceMarksMax = 8192
     /// How long an outbox message may still be resent. This is several times `retryMilliseconds`,
     /// to allow for a failover to another node.
     package static let sourceMarkMilliseconds: UInt64 = 60_000
-    /// How long the deduplication state of an ended shared group is kept.
+    /// The interval at which the marks of an ended shared group are reviewed.
     package static let endedGroupMilliseconds: UInt64 = 60_000
     /// The maximum number of idempotency keys per publisher identity, and how long each key is
     /// kept.
@@ -132,6 +135,12 @@ package enum InboxLimits {
     /// The bytes that a persistent session counts towards its tenant's storage, in addition to its
     /// queue.
     package static let sessionBytes = 128
+    /// The most bytes that a queue entry counts if its message is in a shared body.
+    package static let sharedEntryBytes = 64
+    /// An unlogged message of at least this size is pushed once to each worker.
+    package static let sharedPushBytesMin = 8 << 10
+    /// A subscriber whose queue has outgrown its limits must acknowledge a message this often.
+    package static let growthStallSeconds: UInt32 = 60
     // MARK: Long queues
 
     /// The number of index entries that a queue keeps in memory before it pages out further ones,

@@ -177,6 +177,8 @@ package struct OwnerEvictMessage: Equatable, Sendable {
         case slowConsumer = 2
         /// The subscriber's queue refused a QoS 1 or 2 message. No response is expected.
         case queueFull = 3
+        /// Like those two, if the limit was the tenant's space. From `ClusterVersion.budgets` on.
+        case overBudget = 4
     }
 
     package var session: SessionName
@@ -280,6 +282,8 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     package var source: OutboxSource
     /// The message is a will, so its expiry interval and publication time start now.
     package var isWill: Bool
+    /// A later entry of the outbox is done, so this one has been retained already.
+    package var isOvertaken = false
     package var willCause = WillCause.unknown
     package var record: [UInt8]
     package init(publisher: SessionName, source: OutboxSource, isWill: Bool, record: [UInt8]) {
@@ -292,9 +296,11 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> OutboxReadyMessage? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
+        let (publisher, source, flags) = (SessionName(&fields), OutboxSource(&fields), fields.u8())
+        if flags > 3 { fields.fail() }
         var message = OutboxReadyMessage(
-            publisher: SessionName(&fields), source: OutboxSource(&fields), isWill: fields.flag(),
-            record: fields.bytes32())
+            publisher: publisher, source: source, isWill: flags & 1 != 0, record: fields.bytes32())
+        message.isOvertaken = flags & 2 != 0
         message.willCause = .decode(&fields)
 
         return fields.isComplete ? message : nil
@@ -385,6 +391,8 @@ package struct GroupCreditMessage: Equatable, Sendable {
     package var ownerEpoch: OwnerEpoch
     /// Nil, and not encoded, unless the member has been denied a message.
     package var access: GroupMemberAccess?
+    /// Encoded, in the last four bytes, only for a member of an ordered group.
+    package var tag = MemberTag.none
 
     package init(
         group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32,
@@ -405,6 +413,7 @@ package struct GroupCreditMessage: Equatable, Sendable {
         writer.append(bigEndian: credit)
         writer.append(bigEndian: ownerEpoch.rawValue)
         access?.encode(into: &writer)
+        if tag != .none { writer.append(bigEndian: tag.rawValue) }
     }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupCreditMessage? {
@@ -413,7 +422,8 @@ package struct GroupCreditMessage: Equatable, Sendable {
         var message = GroupCreditMessage(
             group: SessionName(&fields), member: fields.bytes16(), connectionToken: fields.u64(),
             credit: fields.u32(), ownerEpoch: OwnerEpoch(fields.u64()))
-        if fields.remaining > 0 { message.access = GroupMemberAccess(&fields) }
+        if fields.remaining > 4 { message.access = GroupMemberAccess(&fields) }
+        if fields.remaining > 0 { message.tag = MemberTag(rawValue: fields.u32()) }
         return fields.isComplete ? message : nil
     }
 }

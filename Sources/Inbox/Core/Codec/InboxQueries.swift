@@ -28,10 +28,12 @@ package enum InboxQuery: Equatable, Sendable {
     /// Returns whether a client of the tenant in this bucket has a will in its outbox, as an
     /// `OutboxOutcome`. From `ClusterVersion.isolation` on.
     case pendingWills(tenant: [UInt8], bucket: UInt16)
+    /// Returns the range's `PendingSources`. From `ClusterVersion.budgets` on.
+    case pendingSources
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
-        case groups, peek, keyedPublish, pendingWills
+        case groups, peek, keyedPublish, pendingWills, pendingSources
     }
 
     /// The encoded query.
@@ -62,6 +64,7 @@ package enum InboxQuery: Equatable, Sendable {
             writer.append(Kind.pendingWills.rawValue)
             writer.append(lengthPrefixed16: tenant)
             writer.append(bigEndian: bucket)
+        case .pendingSources: writer.append(Kind.pendingSources.rawValue)
         case .show(let session):
             writer.append(Kind.show.rawValue)
             session.encode(into: &writer)
@@ -96,6 +99,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .peek: .peek(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
             case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())
+            case .pendingSources: .pendingSources
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))

@@ -18,6 +18,10 @@ package struct InsertTerms: Equatable, Sendable {
     /// The publisher's node has no route lease, so a receiver may have unsubscribed long ago. Only
     /// QoS 0 is routed like that. Set from `ClusterVersion.isolation`.
     package var hasStaleRoutes = false
+    /// The limits that are only defaults. The queue of a connected subscriber outgrows them rather
+    /// than lose a message. Set from `ClusterVersion.budgets`.
+    package var mayOutgrowMessages = false
+    package var mayOutgrowBytes = false
 
     package init(
         limits: QueueLimits, backlogBytesMax: UInt64 = .max,
@@ -32,12 +36,13 @@ package struct InsertTerms: Equatable, Sendable {
     }
 
     /// limits 9 bytes | backlog bytes max u64 | flags u8 (1 awaited, 2 holds when full, bits 2 and
-    /// 3 the tenant's level, 16 stale routes)
+    /// 3 the tenant's level, 16 stale routes, 32 may outgrow messages, 64 may outgrow bytes)
     func encode(into writer: inout ByteWriter) {
         limits.encode(into: &writer)
         writer.append(bigEndian: backlogBytesMax)
         let flags: UInt8 = (isAwaited ? 1 : 0) | (holdsWhenFull ? 2 : 0) | (hasStaleRoutes ? 16 : 0)
-        writer.append(flags | tenantLevel.rawValue << 2)
+        let growth: UInt8 = (mayOutgrowMessages ? 32 : 0) | (mayOutgrowBytes ? 64 : 0)
+        writer.append(flags | growth | tenantLevel.rawValue << 2)
     }
 
     init(_ fields: inout FieldReader) {
@@ -47,6 +52,8 @@ package struct InsertTerms: Equatable, Sendable {
         isAwaited = flags & 1 != 0
         holdsWhenFull = flags & 2 != 0
         hasStaleRoutes = flags & 16 != 0
+        mayOutgrowMessages = flags & 32 != 0
+        mayOutgrowBytes = flags & 64 != 0
         tenantLevel = TenantStorageLevel(bits: flags >> 2)
     }
 }

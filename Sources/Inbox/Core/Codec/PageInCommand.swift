@@ -12,6 +12,8 @@ package struct PageInCommand: Equatable, Sendable {
         /// The expiry in range time, in milliseconds, or 0 if the entry never expires.
         package var expiresAt: UInt64
         package var byteCount: UInt32
+        /// The tags follow the list of entries, if any entry has one.
+        var member = MemberTag.none
     }
 
     package var session: SessionName
@@ -29,6 +31,8 @@ package struct PageInCommand: Equatable, Sendable {
             $0.append(bigEndian: $1.expiresAt)
             $0.append(bigEndian: $1.byteCount)
         }
+        guard entries.contains(where: { $0.member != .none }) else { return }
+        for entry in entries { writer.append(bigEndian: entry.member.rawValue) }
     }
 }
 
@@ -38,17 +42,20 @@ extension PageInCommand {
         incarnation = fields.u64()
         first = fields.u64()
         entries = fields.list16 { Entry(flags: $0.u8(), expiresAt: $0.u64(), byteCount: $0.u32()) }
+        guard fields.remaining > 0 else { return }
+        for index in entries.indices { entries[index].member = MemberTag(rawValue: fields.u32()) }
     }
 }
 
 extension PageInCommand.Entry {
     /// Nil if `row` is not the value of an entry's row.
-    init?(row: [UInt8]) {
+    init?(row: [UInt8], isOfGroup: Bool) {
         let entry: Self? = row.withUnsafeBytes { bytes in
             var fields = FieldReader(bytes)
             guard fields.u8() == InboxLimits.formatVersion else { return nil }
             var entry = Self(flags: fields.u8(), expiresAt: fields.u64(), byteCount: 0)
-            _ = fields.slice(Int(fields.u8()) * 4)
+            let ids = fields.slice(Int(fields.u8()) * 4)
+            if isOfGroup { entry.member = MemberTag(subscriptionIDs: ids) }
             if fields.u8() == 0 {
                 entry.byteCount = UInt32(fields.remaining)
             } else {

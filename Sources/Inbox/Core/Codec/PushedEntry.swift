@@ -10,23 +10,19 @@ package struct PushedEntry {
     @usableFromInline package let subscriptionIDs: UnsafeBufferPointer<UInt32>
     @usableFromInline package let flags: PushFlags
 
+    package init(
+        sequence: UInt64, record: UnsafeRawBufferPointer,
+        subscriptionIDs: UnsafeBufferPointer<UInt32>, flags: PushFlags
+    ) {
+        (self.sequence, self.record, self.subscriptionIDs, self.flags) = (
+            sequence, record, subscriptionIDs, flags
+        )
+    }
+
     package var copy: PushMessage.Entry {
         PushMessage.Entry(
             sequence: sequence, flags: flags, subscriptionIDs: Array(subscriptionIDs),
             record: Array(record))
-    }
-}
-
-extension PushMessage.Entry {
-    /// Calls `body` with a view that is valid during the call.
-    package func withView(_ body: (PushedEntry) -> Void) {
-        record.withUnsafeBytes { record in
-            subscriptionIDs.withUnsafeBufferPointer {
-                body(
-                    PushedEntry(
-                        sequence: sequence, record: record, subscriptionIDs: $0, flags: flags))
-            }
-        }
     }
 }
 

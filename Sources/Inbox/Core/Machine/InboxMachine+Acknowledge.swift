@@ -28,6 +28,7 @@ extension InboxMachine {
         // its credit.
         if isGroup { for entry in item.entries { endLease(index, entry.sequence) } }
         guard let queue = session.pointee.queue else { return .ok }
+        queue.stalledSince = 0
         for entry in item.entries[removeOldest(item.entries, index, queue, output)...] {
             guard let at = queue.index(of: entry.sequence) else { continue }
             switch entry.kind {

@@ -93,6 +93,7 @@ extension InboxMachine {
     ) -> InsertOutcome? {
         var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
         if canDelay(index, options, terms) { capacity.addHeadroom() }
+        if let terms, options.qos > 0 { allowGrowth(&capacity, index, size, terms, output) }
         // A group's message that moves into a member's queue frees its space in the group's.
         if capacity.isClosed || terms?.tenantLevel == .beyondLimit && !options.sparesOthers {
             return .droppedOverBudget
@@ -131,6 +132,30 @@ extension InboxMachine {
         }
     }
 
+    /// Lifts the default limits of a connected subscriber's full queue, so that only its tenant's
+    /// share of the disk bounds it. A subscriber that makes no progress is disconnected.
+    @inline(__always)
+    private func allowGrowth(
+        _ capacity: inout Capacity, _ index: Int32, _ size: UInt32, _ terms: InsertTerms,
+        _ output: MachineOutput
+    ) {
+        guard terms.mayOutgrowMessages || terms.mayOutgrowBytes,
+            let queue = sessions[index].pointee.queue
+        else { return }
+        let isLong = terms.mayOutgrowMessages && queue.reliableMessages >= capacity.messages
+        let isLarge = terms.mayOutgrowBytes && queue.bytes + UInt64(size) > capacity.bytes
+        guard isLong || isLarge, version >= .budgets,
+            sessions[index].pointee.hasConnectedSubscriber, !sessions[index].pointee.isSinkQueue
+        else { return }
+        if isLong { capacity.messages = UInt64(UInt32.max / 2) }
+        if isLarge { capacity.bytes = UInt64(Int64.max) }
+        let second = UInt32(truncatingIfNeeded: time.milliseconds / 1_000)
+        if queue.stalledSince == 0 { queue.stalledSince = second }
+        guard second &- queue.stalledSince > InboxLimits.growthStallSeconds else { return }
+        queue.stalledSince = 0
+        disconnectSubscribers(index, .queueFull, output)
+    }
+
     /// Estimates by how many messages a drop-oldest queue exceeds its limits.
     func excess(_ index: Int32, _ queue: SessionQueue) -> Int {
         guard sessions[index].pointee.limits.policy == .dropOldest, queue.messages > 0 else {
@@ -160,7 +185,11 @@ extension InboxMachine {
     func isCongested(
         _ index: Int32, _ queue: SessionQueue, _ options: DeliveryOptions, _ terms: InsertTerms?
     ) -> Bool {
-        guard canDelay(index, options, terms) else { return false }
+        guard canDelay(index, options, terms) else {
+            // The subscriber need not work off what it was sent while it was isolated.
+            if options.qos > 0, queue.congestionLevel > 0 { queue.congestionLevel += 1 }
+            return false
+        }
         let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
         guard sessions[index].pointee.hasConnectedSubscriber else {
             return capacity.isExceeded(queue)
@@ -177,13 +206,15 @@ extension InboxMachine {
     /// Disconnects the subscribers of a queue that has refused a message. A subscriber must not
     /// continue past a gap, unless the operator chose a policy that drops messages.
     func disconnectAfterRefusal(
-        _ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?, _ output: MachineOutput
+        _ index: Int32, _ refusal: InsertOutcome, _ options: DeliveryOptions, _ terms: InsertTerms?,
+        _ output: MachineOutput
     ) {
         let policy = sessions[index].pointee.limits.policy
         guard options.qos > 0, terms?.isAwaited == true,
             policy == .backpressure || policy == .disconnect
         else { return }
-        disconnectSubscribers(index, .queueFull, output)
+        let isBudget = refusal == .droppedOverBudget && version >= .budgets
+        disconnectSubscribers(index, isBudget ? .overBudget : .queueFull, output)
     }
 
     private func disconnectSubscribers(
@@ -237,7 +268,10 @@ extension InboxMachine {
         if let timeout = query.timeout, timeout.ownerEpoch == progress.ownerEpoch,
             progress.consumed < timeout.target
         {
-            disconnectSubscribers(index, .slowConsumer, output)
+            let isBudget =
+                version >= .budgets && capacity.isNearlyFull(queue)
+                && !self.capacity(index, backlogBytesMax: nil).isNearlyFull(queue)
+            disconnectSubscribers(index, isBudget ? .overBudget : .slowConsumer, output)
         }
         guard capacity.isNearlyFull(queue) else { return }
         let level = queue.congestionLevel == 0 ? queue.messages : queue.congestionLevel
@@ -279,19 +313,26 @@ extension SessionQueue {
     /// The number of QoS 1 and 2 messages.
     fileprivate var reliableMessages: UInt64 { UInt64(messages - qos0Messages) }
 
+    func isBelowHalf(_ limits: QueueLimits) -> Bool {
+        (limits.messagesMax == 0 || messages <= limits.messagesMax / 2)
+            && (limits.bytesMax == 0 || bytes <= limits.bytesMax / 2)
+    }
+
     /// Called on the leader after each insert. Returns true once when the queue passes three
-    /// quarters of a limit, and again only after it has been below half.
+    /// quarters of a limit or of its share of the disk, and again only after it was below half.
     @inline(__always)
-    func becomesNearlyFull(_ limits: QueueLimits) -> Bool {
-        let (messagesMax, bytesMax) = (UInt64(limits.messagesMax), limits.bytesMax)
+    func becomesNearlyFull(_ limits: QueueLimits, _ terms: InsertTerms?) -> Bool {
+        let messagesMax = limits.messagesMax == 0 ? .max : UInt64(limits.messagesMax)
+        let share = max(terms?.backlogBytesMax ?? .max, InboxLimits.budgetFreeBytesOffline)
+        let bytesMax = min(limits.bytesMax == 0 ? .max : limits.bytesMax, share)
         if reliableMessages <= messagesMax / 2, bytes <= bytesMax / 2 {
             wasNearlyFull = false
             return false
         }
         guard !wasNearlyFull else { return false }
         wasNearlyFull =
-            messagesMax > 0 && reliableMessages > InboxLimits.nearlyFull(messagesMax)
-            || bytesMax > 0 && bytes > InboxLimits.nearlyFull(bytesMax)
+            reliableMessages > InboxLimits.nearlyFull(messagesMax)
+            || bytes > InboxLimits.nearlyFull(bytesMax)
         return wasNearlyFull
     }
 }

@@ -237,15 +237,6 @@ extension InboxMachine {
         removeSources(index, output)
     }
 
-    func removeSources(_ index: Int32, _ output: MachineOutput) {
-        guard let extras = sessions[index].pointee.extras else { return }
-        for source in extras.sources {
-            beginSourceKey(index, source.identity, source.origin)
-            delete(output)
-        }
-        extras.sources = []
-    }
-
     func terminate(
         _ command: TerminateCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {

@@ -26,16 +26,6 @@ extension InboxMachine {
         return min(due, sourcesExpireAt(index))
     }
 
-    /// Returns when the deduplication state of an ended group expires, or `UInt64.max` for other
-    /// records.
-    private func sourcesExpireAt(_ index: Int32) -> UInt64 {
-        let session = sessions[index]
-        guard session.pointee.kind == .residue,
-            let last = session.pointee.extras?.sources.map(\.usedAt).max()
-        else { return .max }
-        return last + InboxLimits.endedGroupMilliseconds
-    }
-
     /// Arms the record's timer for its earliest deadline.
     func schedule(_ index: Int32) {
         let due = due(index)
@@ -83,7 +73,7 @@ extension InboxMachine {
             endSession(index, position, output, .sessionExpired)
             changesMeta = true
         }
-        if sourcesExpireAt(index) <= now { removeSources(index, output) }
+        if sourcesExpireAt(index) <= now { reviewEndedGroup(index, output) }
         schedule(index)
         trim(index)
         if changesMeta || session.pointee.kind == .residue { putMetaOrRemove(index, output) }

@@ -47,6 +47,7 @@ extension InboxMachine {
                 return output.result.append(status: .quotaExceeded)
             }
             extras.members.insert(command.member, at: extras.memberIndex(command.member))
+            session.pointee.leases?.membersChanged()
             beginKey(index, .member, command.member)
             beginValue()
             put(output)
@@ -88,8 +89,8 @@ extension InboxMachine {
     }
 
     /// Ends a group whose last member has left. The deduplication state for outbox messages is kept
-    /// for a while, because the next leader of a publisher's range may resend a message after new
-    /// members have joined.
+    /// until they are done, because a publisher's range may resend one after new members have
+    /// joined.
     private func endGroup(_ index: Int32, _ output: MachineOutput) {
         let dropped = removeQueue(index, output)
         reportDropped(index, .groupEnded, dropped, output)
@@ -190,6 +191,7 @@ extension InboxMachine {
                 token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
                 fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0))
             let queue = sessions[index].pointee.queue
+            if credit.tag != .none { leases.setTag(credit.tag, of: credit.member) }
             leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }
         } else {
             sessions[index].pointee.leases?.remove(address, token: credit.connectionToken)
@@ -267,7 +269,7 @@ extension InboxMachine {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
-            case .member(let best) = leases.candidate(for: entry.sequence)
+            case .member(let best) = leases.candidate(for: entry, awaited: extras(index).members)
         else { return false }
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
@@ -294,6 +296,16 @@ extension InboxMachine {
         else { return }
         let end = sessions[index].pointee.nextSequence
         var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: end))
+        // An abandoned member must not fill the queue that the others need.
+        let awaitsAbsent = !queue.wasNearlyFull && queue.isBelowHalf(sessions[index].pointee.limits)
+        if !awaitsAbsent { leases.reviewAbsent() }
+        leases.catchUp(in: queue) { entry, member in
+            guard page.hasRoom else { return false }
+            if isExpired(entry) { return true }
+            leases.lease(entry, to: member)
+            add(entry, of: index, to: &page)
+            return true
+        }
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
         scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
@@ -304,7 +316,9 @@ extension InboxMachine {
                 if entry.isReleased {
                     member = extras(index).taker(of: entry.sequence).flatMap(leases.position)
                 } else {
-                    switch leases.candidate(for: entry.sequence) {
+                    switch leases.candidate(
+                        for: entry, awaited: awaitsAbsent ? extras(index).members : nil)
+                    {
                     case .member(let best): member = best
                     case .wait: break scan
                     case .skip: break

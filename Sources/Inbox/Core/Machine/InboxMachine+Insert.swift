@@ -135,8 +135,8 @@ extension InboxMachine {
         droppedOldest: inout Int, _ position: ApplyPosition, _ output: MachineOutput
     ) -> InsertOutcome {
         guard index >= 0, sessions[index].pointee.wants(insertion.head) else { return .noSession }
-        if let source = insertion.head.source, isRepeat(index, source) {
-            return wasDropped(index, source) ? .droppedFullMessages : .duplicate
+        if let source = insertion.head.source, let known = earlierOutcome(index, source) {
+            return known
         }
         if receiver.options.qos == 0, !receiver.options.queuesQoS0 {
             passOn(index, receiver, insertion, term: position.term, output)
@@ -156,13 +156,13 @@ extension InboxMachine {
             {
                 mark(index, source, isDropped: true, output)
             }
-            disconnectAfterRefusal(index, receiver.options, terms, output)
+            disconnectAfterRefusal(index, refusal, receiver.options, terms, output)
             return refusal
         }
         if let source = insertion.head.source { mark(index, source, output) }
         let queue = queue(index)
         enqueue(index, queue, receiver, &insertion, output)
-        if insertion.isLeader, queue.becomesNearlyFull(sessions[index].pointee.limits) {
+        if insertion.isLeader, queue.becomesNearlyFull(sessions[index].pointee.limits, terms) {
             reportDropped(index, .queueNearlyFull, Int(queue.messages), output)
         }
         if isCongested(index, queue, receiver.options, terms) { return .storedCongested }
@@ -221,12 +221,14 @@ extension InboxMachine {
             record.count <= InboxLimits.copiedMessageBytesMax
             || record.count * insertion.head.receiverCount <= InboxLimits.copiedFanOutBytesMax
         let isShared = insertion.isShared && (placement == .resident || !isCopied)
-        if isShared { retainBody(&insertion, output) }
+        if isShared { retainBody(&insertion, for: index, output) }
         let entry = SessionQueue.Entry(
             sequence: session.pointee.nextSequence, expiresAt: insertion.expiresAt,
             body: isShared ? insertion.body : -1, byteCount: UInt32(record.count),
             flags: receiver.options.stored
-                | (receiver.subscriptionIDs.isEmpty ? 0 : SessionQueue.Entry.hasIDs))
+                | (receiver.subscriptionIDs.isEmpty ? 0 : SessionQueue.Entry.hasIDs),
+            member: session.pointee.kind == .group
+                ? MemberTag(subscriptionIDs: receiver.subscriptionIDs) : .none)
         session.pointee.nextSequence += 1
         beginEntry(index, entry, receiver.subscriptionIDs)
         if !isShared { value.append(record) }
@@ -262,7 +264,8 @@ extension InboxMachine {
         }
     }
 
-    private func retainBody(_ insertion: inout Insertion, _ output: MachineOutput) {
+    private func retainBody(_ insertion: inout Insertion, for index: Int32, _ output: MachineOutput)
+    {
         if insertion.body >= 0 {
             bodies[insertion.body].pointee.count += 1
             return
@@ -270,7 +273,7 @@ extension InboxMachine {
         insertion.body = bodies.insert(
             BodyTable.Body(
                 id: insertion.bodyID, bucket: insertion.bucket, count: 1,
-                byteCount: UInt32(insertion.head.record.count)))
+                byteCount: UInt32(insertion.head.record.count)), chargedTo: line(index))
         key.removeAll()
         InboxKeys.appendBody(&key, bucket: insertion.bucket, id: insertion.bodyID)
         beginValue()
@@ -302,94 +305,6 @@ extension InboxMachine {
             value.append(bigEndian: body.id.ordinal)
             value.append(bigEndian: body.byteCount)
         }
-    }
-
-    private func isRepeat(_ index: Int32, _ source: OutboxSource) -> Bool {
-        guard let extras = sessions[index].pointee.extras else { return false }
-        let (at, exists) = extras.source(source)
-        return exists && extras.sources[at].entries.has(source.sequence)
-    }
-
-    /// Whether the full queue has dropped this entry. A repeated fan-out must then get the same
-    /// outcome, because the queue may have stored later entries of the outbox since.
-    private func wasDropped(_ index: Int32, _ source: OutboxSource) -> Bool {
-        let extras = extras(index)
-        return extras.sources[extras.source(source).index].entries.wasDropped(source.sequence)
-    }
-
-    /// Records for deduplication that the receiver has seen this entry of the publisher's outbox.
-    private func mark(
-        _ index: Int32, _ source: OutboxSource, isDropped: Bool = false, _ output: MachineOutput
-    ) {
-        let extras = extras(index)
-        let (at, exists) = extras.source(source)
-        var mark = SessionExtras.SourceMark(
-            identity: source.identity, origin: source.origin,
-            entries: SequenceWindow(highest: source.sequence), usedAt: time.milliseconds)
-        if exists {
-            mark = extras.sources[at]
-            mark.entries.add(source.sequence)
-            mark.usedAt = time.milliseconds
-        }
-        if isDropped { mark.entries.markDropped(source.sequence) }
-        if exists {
-            extras.sources[at] = mark
-        } else {
-            if extras.sources.count >= InboxLimits.sourceMarksKept { evictSources(index, output) }
-            extras.sources.insert(mark, at: extras.source(source).index)
-        }
-        beginSourceKey(index, mark.identity, mark.origin)
-        beginValue()
-        value.append(bigEndian: mark.entries.highest)
-        value.append(bigEndian: mark.usedAt)
-        value.append(bigEndian: mark.entries.earlier)
-        if mark.entries.dropped != 0 { value.append(bigEndian: mark.entries.dropped) }
-        put(output)
-    }
-
-    /// Keeps the deduplication state of an ending group for `endedGroupMilliseconds` from now. That
-    /// time counts from the latest use of any source, so renewing one is enough.
-    func renewSources(_ index: Int32, _ output: MachineOutput) {
-        guard let first = extras(index).sources.first else { return }
-        let source = OutboxSource(
-            identity: first.identity, origin: first.origin, sequence: first.entries.highest)
-        mark(index, source, output)
-    }
-
-    /// Makes room for the deduplication state of another publisher. The least recently used
-    /// publishers are evicted if their messages can no longer be resent, or if there are too many.
-    /// Publishers last seen in the same second are evicted in a batch, so that a long list is not
-    /// scanned for every message.
-    private func evictSources(_ index: Int32, _ output: MachineOutput) {
-        let extras = extras(index)
-        let second = time.milliseconds / 1000
-        func isOld(_ usedAt: UInt64) -> Bool {
-            (usedAt + InboxLimits.sourceMarkMilliseconds) / 1000 < second
-        }
-        let isFull = extras.sources.count >= InboxLimits.sourceMarksMax
-        guard isFull || isOld(extras.sourcesUsedSince) else { return }
-        let oldest = extras.sources.lazy.map(\.usedAt).min() ?? 0
-        extras.sourcesUsedSince = oldest
-        // A replica that loaded its state from rows reaches this point more often, so reaching it
-        // must not by itself evict anything.
-        let most =
-            isOld(oldest)
-            ? InboxLimits.sourceMarksKept
-            : isFull ? InboxLimits.sourceMarksMax - InboxLimits.sourceMarksKept / 2 : .max
-        var excess = extras.sources.count + 1 - most
-        guard excess > 0 else { return }
-        extras.sources.removeAll { mark in
-            guard excess > 0, mark.usedAt / 1000 == oldest / 1000 else { return false }
-            excess -= 1
-            beginSourceKey(index, mark.identity, mark.origin)
-            delete(output)
-            return true
-        }
-    }
-
-    func beginSourceKey(_ index: Int32, _ identity: UInt64, _ origin: UInt64) {
-        beginKey(index, .source, identity)
-        key.append(bigEndian: origin)
     }
 }
 

@@ -72,7 +72,7 @@ extension InboxMachine {
             let (highest, usedAt) = (row.u64(), row.u64())
             let entries = SequenceWindow(
                 highest: highest, earlier: row.u64(), dropped: row.remaining > 0 ? row.u64() : 0)
-            extras(index).sources.append(
+            extras(index).sources.put(
                 .init(identity: identity, origin: origin, entries: entries, usedAt: usedAt))
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
         case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
@@ -165,7 +165,8 @@ extension InboxMachine {
         // `sentThrough` is known.
         let isKept = entry.qos == 2 && sequence <= sessions[index].pointee.sentThrough
         entry.expiresAt = isKept ? 0 : expiresAt
-        _ = row.slice(Int(row.u8()) * 4)
+        let ids = row.slice(Int(row.u8()) * 4)
+        if sessions[index].pointee.kind == .group { entry.member = MemberTag(subscriptionIDs: ids) }
         if row.u8() == 0 {
             entry.byteCount = UInt32(row.remaining)
         } else {
@@ -173,7 +174,8 @@ extension InboxMachine {
             let id = BodyID(stamp: row.u64(), ordinal: row.u16())
             entry.byteCount = row.u32()
             entry.body = bodies.retainLoaded(
-                id, bucket: effectiveBucket(bucket, of: index), byteCount: entry.byteCount)
+                id, bucket: effectiveBucket(bucket, of: index), byteCount: entry.byteCount,
+                chargedTo: line(index))
         }
         if sequence >= loading.recentFrom {
             queue(index).appendRecent(entry)

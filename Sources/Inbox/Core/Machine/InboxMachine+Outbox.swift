@@ -168,7 +168,8 @@ extension InboxMachine {
             writer.append(InboxLimits.formatVersion)
             name.encode(into: &writer)
             source.encode(into: &writer)
-            writer.append(will == nil ? 0 : 1)
+            writer.append(
+                (will == nil ? 0 : 1) | (extras.hasDoneEntry(after: sequence) ? 2 : 0) as UInt8)
             writer.append(bytes32: record)
             will?.encode(into: &writer)
 
@@ -360,6 +361,14 @@ extension InboxMachine {
 }
 
 extension SessionExtras {
+    /// A recovery skips sequence numbers, so only those since the same recovery are compared.
+    fileprivate func hasDoneEntry(after sequence: UInt64) -> Bool {
+        guard sequence >> 32 == outboxNext >> 32,
+            let at = outbox.firstIndex(where: { $0.sequence == sequence })
+        else { return false }
+        return outboxNext - sequence > outbox.count - at
+    }
+
     /// Whether `sequence` is close enough to the oldest pending entry for the receivers'
     /// deduplication windows to cover both.
     fileprivate func isWithinWindow(_ sequence: UInt64) -> Bool {

@@ -134,8 +134,11 @@ extension InboxMachine {
             return loadPagedEntries(index, output)
         }
         var entries: [PageInCommand.Entry] = []
+        let isOfGroup = sessions[index].pointee.kind == .group
         for row in rows {
-            guard let entry = row.flatMap(PageInCommand.Entry.init(row:)) else { break }
+            guard let row, let entry = PageInCommand.Entry(row: row, isOfGroup: isOfGroup) else {
+                break
+            }
             entries.append(entry)
         }
         // As with a push, a row that cannot be read is retried with the next credit.
@@ -160,7 +163,7 @@ extension InboxMachine {
                 queue.pageIn(
                     SessionQueue.Entry(
                         sequence: sequence, expiresAt: isKept ? 0 : row.expiresAt, body: -1,
-                        byteCount: row.byteCount, flags: row.flags))
+                        byteCount: row.byteCount, flags: row.flags, member: row.member))
                 deleteBlock(startingAt: sequence, of: index, output)
             }
             putCounters(index, output)

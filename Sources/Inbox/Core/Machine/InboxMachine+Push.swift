@@ -121,6 +121,12 @@ extension InboxMachine {
         guard hasMailCapacity(for: pusher.pointee.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)
         }
+        guard record.count < InboxLimits.sharedPushBytesMin else {
+            pusher.pointee.recordPush(bytes: record.count)
+            return sharers.block(to: pusher.pointee.address).bytes.append(
+                sharer: pusher.pointee.token, epoch: session.pointee.ownerEpoch, sequence: 0,
+                flags: receiver.options.stored, receiver.subscriptionIDs)
+        }
         push(
             to: index, sequence: 0, flags: receiver.options.stored, receiver.subscriptionIDs,
             record,
@@ -128,7 +134,7 @@ extension InboxMachine {
     }
 
     /// Whether more QoS 0 messages may be sent to a worker in this turn. The limit is needed
-    /// because every receiver gets its own copy.
+    /// because every receiver gets its own copy of a small message.
     func hasMailCapacity(for address: WorkerAddress, _ output: MachineOutput) -> Bool {
         output.sendBuffer.block(to: address).bytes.count < InboxLimits.unloggedMailMax
     }
@@ -164,6 +170,7 @@ extension InboxMachine {
                 }
                 next += 1
             }
+            pushShared(head.record, output)
         }
     }
 

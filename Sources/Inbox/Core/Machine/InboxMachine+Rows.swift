@@ -193,6 +193,8 @@ extension InboxMachine {
         let tenant = Int(session.pointee.tenant)
         if session.pointee.kind == .stored { countStored(tenant, -1) }
         if kind == .stored { countStored(tenant, 1) }
+        if session.pointee.kind == .group { groupRecords.remove(index) }
+        if kind == .group { groupRecords.insert(index) }
         session.pointee.kind = kind
     }
 
@@ -203,7 +205,10 @@ extension InboxMachine {
         line.amounts.storedBytes += change * InboxLimits.sessionBytes
     }
 
-    package func releaseUsage() { for counts in tenantCounts { counts.line.amounts = .zero } }
+    package func releaseUsage() {
+        bodies.releaseUsage()
+        for counts in tenantCounts { counts.line.amounts = .zero }
+    }
 
     package var holdings: [UsageLedger.Holding] {
         tenantCounts.filter { $0.line.amounts != .zero }.map {

@@ -21,12 +21,14 @@ extension InboxMachine {
         return cut == 0 || cut > 0xFFFF ? nil : InboxKeys.bucketStart(UInt16(cut))
     }
 
-    /// A shared body counts once for each queue that refers to it.
+    package var largestRecordBytes: Int { queueTotals.largest.bytes }
+
     package var size: RangeSize {
         let records = UInt64(sessions.count * MemoryLayout<Session>.stride)
         let entries = queueTotals.messages * UInt64(MemoryLayout<SessionQueue.Entry>.stride)
         return RangeSize(
-            bytes: records + entries + queueTotals.bytes, keys: UInt64(sessions.count))
+            bytes: records + entries + UInt64(queueTotals.storedBytes) + bodies.byteCount,
+            keys: UInt64(sessions.count))
     }
 
     package var middleKey: [UInt8]? {
@@ -146,7 +148,6 @@ extension InboxMachine {
             queue.paged?.loading = .idle
             right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }
-        moveBodies(index, move)
         let count = UInt64(sessions[index].pointee.subscriptionCount)
         subscriptionTotal -= count
         right.subscriptionTotal += count
@@ -157,6 +158,7 @@ extension InboxMachine {
         let there = right.sessions.adopt(session)
         let queue = right.sessions[there].pointee.queue
         queue?.move(to: right.queueTotals, right.line(there))
+        if let queue { moveBodies(of: queue, move, chargedTo: right.line(there)) }
         right.countSubscriptions(there, 1)
         right.setKind(there, kind)
         right.setAttached(there, connection)
@@ -179,8 +181,9 @@ extension InboxMachine {
     }
 
     /// Makes the entries of a moving session refer to the right half's body table.
-    private func moveBodies(_ index: Int32, _ move: InboxSplit.Move) {
-        guard let queue = sessions[index].pointee.queue else { return }
+    private func moveBodies(
+        of queue: SessionQueue, _ move: InboxSplit.Move, chargedTo line: UsageLedger.Line
+    ) {
         let (right, cut) = (move.right, move.cut)
         queue.replaceBodies { old in
             let body = bodies[old].pointee
@@ -192,7 +195,7 @@ extension InboxMachine {
                 there = right.bodies.insert(
                     .init(
                         id: body.id, bucket: max(body.bucket, cut), count: 1,
-                        byteCount: body.byteCount))
+                        byteCount: body.byteCount), chargedTo: line)
                 move.bodies[old] = there
                 // Both halves hold a reference until the body is copied, even if their entries are
                 // removed first. The copy would otherwise be written after its deletion.

@@ -26,8 +26,14 @@ package final class InboxMachine: RangeMachine {
         package var hashSeed: UInt64
         /// The ledger that counts each tenant's resource usage.
         package var usage: UsageLedger
+        /// The leader has the marks of a queue swept once there are more than this.
+        package var marksKept: Int
 
-        package init(home: WorkerAddress, hashSeed: UInt64, usage: UsageLedger = UsageLedger()) {
+        package init(
+            home: WorkerAddress, hashSeed: UInt64, usage: UsageLedger = UsageLedger(),
+            marksKept: Int = InboxLimits.sourceMarksKept
+        ) {
+            self.marksKept = marksKept
             self.home = home
             self.hashSeed = hashSeed
             self.usage = usage
@@ -65,6 +71,8 @@ package final class InboxMachine: RangeMachine {
     /// The records that have pending outbox entries or intents, in no particular order.
     var work: [Int32] = []
     var workSummary = WorkSummary()
+    /// The records of shared groups. Their order must have no effect.
+    var groupRecords: Set<Int32> = []
     var reads: [UInt64: PendingRead] = [:]
     /// The total bytes of messages that in-flight reads for queues will return.
     var readBytes = 0
@@ -145,6 +153,7 @@ package final class InboxMachine: RangeMachine {
         case .limits(let command): changeLimits(command, output)
         case .pageIn(let command): pageIn(command, output)
         case .groupPresence(let command): groupPresence(command, output)
+        case .forgetSources(let command): forgetSources(command, output)
         }
     }
 
@@ -174,6 +183,7 @@ package final class InboxMachine: RangeMachine {
                 peek(session, from: first, limit: Int(limit), ticket, output)
             case .keyedPublish(let publisher, let key):
                 keyedPublish(publisher, key: key, ticket, output)
+            case .pendingSources: pendingSources(ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
                 subscriptions(session, skip: Int(skip), ticket, output)
@@ -288,6 +298,7 @@ package final class InboxMachine: RangeMachine {
         sessions[index].pointee.queue?.paged?.loading = .idle
         if let extras = sessions[index].pointee.extras {
             extras.emittedThrough = 0
+            extras.sources.awaitsSweepUntil = 0
             extras.isReadingOutbox = false
         }
     }

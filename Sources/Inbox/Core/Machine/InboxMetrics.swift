@@ -91,7 +91,7 @@ extension InboxMachine {
                 lines.append("\(intent.number) \(intent.isAddition) \(intent.incarnation)")
                 lines.append("\(intent.subscription) \(intent.carrier)")
             }
-            lines.append("\(extras.inbound) \(extras.sources) \(extras.outbox)")
+            lines.append("\(extras.inbound) \(Array(extras.sources.all)) \(extras.outbox)")
             lines.append("\(extras.taken) \(extras.members)")
             if let will = extras.will { lines.append("\(will)") }
             if let discarded = extras.discarded { lines.append("\(discarded)") }

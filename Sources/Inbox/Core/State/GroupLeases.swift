@@ -32,6 +32,9 @@ final class GroupLeases {
         var revision: UInt32 = 0
         /// The queued entries that the member may not read.
         var refused: Set<UInt64> = []
+        var tag = MemberTag.none
+        /// The oldest entry with its tag that was passed over because it had no room.
+        var firstPassed = UInt64.max
 
         var room: Int {
             heldBytes < InboxLimits.groupLeaseBytesPerMember
@@ -76,6 +79,10 @@ final class GroupLeases {
     private var unexamined: [UInt64] = []
     /// The entries whose removal has been proposed. Never iterated.
     private var discarded: Set<UInt64> = []
+    /// The tags of the members that are not online, with `none` for clean ones; nil if outdated.
+    private var absent: Set<MemberTag>?
+    /// Whether an entry was passed over because its member is not online.
+    private var hasPassedAbsent = false
 
     init(isOrdered: Bool) { self.isOrdered = isOrdered }
 
@@ -163,6 +170,7 @@ final class GroupLeases {
             if ownerEpoch < members[at].ownerEpoch { return }
             remove(name)
         }
+        membersChanged()
         positions[name] = members.count
         members.append(
             Member(
@@ -185,6 +193,7 @@ final class GroupLeases {
     /// Removes a member. Its leased entries become available to other members.
     func remove(_ name: [UInt8]) {
         defer { examineRefusals() }
+        membersChanged()
         guard let at = positions.removeValue(forKey: name) else { return }
         let gone = members[at]
         let last = members.removeLast()
@@ -193,6 +202,7 @@ final class GroupLeases {
             positions[last.name] = at
         }
         if gone.room > 0 { withRoom -= 1 }
+        nextUnleased = min(nextUnleased, gone.firstPassed)
         for sequence in gone.held {
             holders[sequence] = nil
             nextUnleased = min(nextUnleased, sequence)
@@ -215,9 +225,79 @@ final class GroupLeases {
         for member in lost { remove(member.name) }
     }
 
+    // MARK: Entries for one member
+
+    func setTag(_ tag: MemberTag, of name: [UInt8]) {
+        guard let at = positions[name], members[at].tag != tag else { return }
+        members[at].tag = tag
+        reviewAbsent()
+    }
+
+    func membersChanged() {
+        absent = nil
+        reviewAbsent()
+    }
+
+    /// Has the entries that wait for absent members examined again.
+    func reviewAbsent() {
+        if hasPassedAbsent { (nextUnleased, hasPassedAbsent) = (0, false) }
+    }
+
+    /// An entry with a tag waits for that member, unless the member has left or may not read it.
+    /// `awaited` has the names of all members, or is nil if no entry may wait for an absent one.
+    func candidate(for entry: SessionQueue.Entry, awaited: @autoclosure () -> [[UInt8]]?)
+        -> Candidate
+    {
+        guard entry.member != .none, withRoom > 0 else { return candidate(for: entry.sequence) }
+        guard let at = members.firstIndex(where: { $0.tag == entry.member }) else {
+            guard let names = awaited(), isAbsent(entry.member, among: names) else {
+                return candidate(for: entry.sequence)
+            }
+            hasPassedAbsent = true
+            return .skip
+        }
+        guard mayRead(entry, at) else { return candidate(for: entry.sequence) }
+        if members[at].room > 0, entry.sequence < members[at].firstPassed { return .member(at) }
+        members[at].firstPassed = min(members[at].firstPassed, entry.sequence)
+        return .skip
+    }
+
+    private func mayRead(_ entry: SessionQueue.Entry, _ at: Int) -> Bool {
+        members[at].level != .revoked && !members[at].refused.contains(entry.sequence)
+            && members[at].refused.count < InboxLimits.groupRefusalsPerMember
+    }
+
+    private func isAbsent(_ tag: MemberTag, among names: [[UInt8]]) -> Bool {
+        // Just after an upgrade, a member has not sent its tag yet.
+        if members.contains(where: { $0.tag == .none }) { return true }
+        if absent == nil {
+            absent = Set(names.filter { positions[$0] == nil }.map { MemberTag(memberName: $0) })
+        }
+        return absent?.contains(tag.isStored ? tag : .none) == true
+    }
+
+    /// Offers the members that have room again the entries that were passed over, in order.
+    /// `offer` returns false if it can take no more.
+    func catchUp(in queue: SessionQueue, offer: (SessionQueue.Entry, _ member: Int) -> Bool) {
+        guard isOrdered else { return }
+        for at in members.indices where members[at].firstPassed != .max && members[at].room > 0 {
+            let rest = queue.entries[queue.firstIndex(atOrAfter: members[at].firstPassed)...]
+            members[at].firstPassed = .max
+            for entry in rest {
+                guard entry.sequence < nextUnleased else { break }
+                guard entry.member == members[at].tag, !entry.isRemoved, !entry.isReleased,
+                    !isLeased(entry.sequence), mayRead(entry, at)
+                else { continue }
+                if members[at].room > 0, offer(entry, at) { continue }
+                members[at].firstPassed = entry.sequence
+                break
+            }
+        }
+    }
+
     // MARK: Choosing a member
 
-    func candidate(for sequence: UInt64) -> Candidate {
+    private func candidate(for sequence: UInt64) -> Candidate {
         guard withRoom > 0 else { return .wait }
         guard isRestricted else { return best { _ in true }.map { .member($0) } ?? .wait }
         func mayRead(_ at: Int) -> Bool { !members[at].refused.contains(sequence) }

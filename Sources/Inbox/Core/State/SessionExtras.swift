@@ -68,15 +68,6 @@ final class SessionExtras {
         }
     }
 
-    /// The entries of one publisher's outbox that this receiver has received, for deduplication.
-    struct SourceMark: Equatable {
-        var identity: UInt64
-        var origin: UInt64
-        var entries: SequenceWindow
-        /// Range time of the last use, in milliseconds.
-        var usedAt: UInt64
-    }
-
     /// An idempotency key and the outbox entry that it created.
     struct IdempotencyMark: Equatable {
         var key: [UInt8]
@@ -114,11 +105,7 @@ final class SessionExtras {
     /// Sorted by packet ID.
     var inbound: [Inbound] = []
     var intents = IntentList()
-    /// Sorted by (identity, origin).
-    var sources: [SourceMark] = []
-    /// A lower bound on `usedAt` of all `sources`, in range time. It avoids a scan when no source
-    /// can be old. The bound is not stored, and 0 is always valid.
-    var sourcesUsedSince: UInt64 = 0
+    var sources = SourceMarks()
     /// The names of the group's members, sorted.
     var members: [[UInt8]] = []
     /// Sorted by sequence number.
@@ -188,23 +175,5 @@ final class SessionExtras {
     func removeTaken(_ sequence: UInt64) {
         let at = takenIndex(sequence)
         if at < taken.count, taken[at].sequence == sequence { taken.remove(at: at) }
-    }
-
-    func source(_ source: OutboxSource) -> (index: Int, exists: Bool) {
-        var low = 0
-        var high = sources.count
-        while low < high {
-            let middle = (low + high) / 2
-            let mark = sources[middle]
-            if (mark.identity, mark.origin) < (source.identity, source.origin) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        let exists =
-            low < sources.count && sources[low].identity == source.identity
-            && sources[low].origin == source.origin
-        return (low, exists)
     }
 }

@@ -5,6 +5,10 @@ import KV
 package final class QueueTotals {
     package fileprivate(set) var messages: UInt64 = 0
     package fileprivate(set) var bytes: UInt64 = 0
+    /// The sum of `SessionQueue.storedBytes`.
+    fileprivate(set) var storedBytes = 0
+    /// The queue that takes the most space. A larger one is noticed when it next changes.
+    fileprivate(set) var largest: (queue: ObjectIdentifier?, bytes: Int) = (nil, 0)
 }
 
 /// The in-memory index of one session's queue. It holds the state of each entry but never the
@@ -28,6 +32,9 @@ final class SessionQueue {
         /// received, or taken by a group member. Bit 4: the row holds subscription IDs. Bit 7:
         /// removed.
         var flags: UInt8
+        /// In an ordered group, the member that the entry is for. Its row has it as a subscription
+        /// ID.
+        var member = MemberTag.none
 
         static let released: UInt8 = 8
         static let hasIDs: UInt8 = 16
@@ -46,6 +53,8 @@ final class SessionQueue {
     private(set) var messages: UInt32 = 0
     /// The total size of those messages, in bytes.
     private(set) var bytes: UInt64 = 0
+    /// What they count towards the tenant's storage. `BodyTable` counts the shared bodies.
+    private var storedBytes = 0
     /// How many of those messages have QoS 0.
     private(set) var qos0Messages: UInt32 = 0
     /// The number of entries with a pending PUBREL.
@@ -59,6 +68,9 @@ final class SessionQueue {
     /// Messages that were queued when publishers were first slowed; 0 while they are not slowed.
     /// Only the leader reads it, and it is not stored.
     var congestionLevel: UInt32 = 0
+    /// The second of range time since which the queue has grown beyond its limits without an
+    /// acknowledgement, or 0. Only the leader reads it, and it is not stored.
+    var stalledSince: UInt32 = 0
     /// Whether the leader has reported the queue as nearly full. It is not part of the state.
     var wasNearlyFull = false
     /// Sizes the pages of the backlog. Only the leader uses it, and it is not stored.
@@ -73,24 +85,29 @@ final class SessionQueue {
         self.line = line
     }
 
-    deinit {
+    deinit { leaveTotals() }
+
+    private func leaveTotals() {
         totals.messages -= UInt64(messages)
         totals.bytes -= bytes
+        totals.storedBytes -= storedBytes
+        if totals.largest.queue == ObjectIdentifier(self) { totals.largest = (nil, 0) }
     }
 
     /// Subtracts the queue's bytes from the tenant's usage, before the queue is removed or moved.
-    func releaseUsage() { line.amounts.storedBytes -= Int(bytes) }
+    func releaseUsage() { line.amounts.storedBytes -= storedBytes }
 
     /// Transfers the queue's accounting when its session moves to another state machine.
     func move(to other: QueueTotals, _ otherLine: UsageLedger.Line) {
         releaseUsage()
         line = otherLine
-        line.amounts.storedBytes += Int(bytes)
-        totals.messages -= UInt64(messages)
-        totals.bytes -= bytes
+        line.amounts.storedBytes += storedBytes
+        leaveTotals()
         other.messages += UInt64(messages)
         other.bytes += bytes
+        other.storedBytes += storedBytes
         totals = other
+        recordSize()
     }
 
     var isEmpty: Bool { head == entries.count && paged == nil }
@@ -226,16 +243,28 @@ final class SessionQueue {
             releasedCount = UInt32(Int(releasedCount) + sign)
         } else {
             if entry.qos == 0 { qos0Messages = UInt32(Int(qos0Messages) + sign) }
-            count(messages: sign, bytes: sign * Int(entry.byteCount))
+            let size = Int(entry.byteCount)
+            let shared = entry.body < 0 ? 0 : max(size - InboxLimits.sharedEntryBytes, 0)
+            count(messages: sign, bytes: sign * size, shared: sign * shared)
         }
     }
 
-    private func count(messages added: Int, bytes byteCount: Int) {
+    private func count(messages added: Int, bytes byteCount: Int, shared: Int = 0) {
         messages = UInt32(Int(messages) + added)
         bytes = UInt64(Int(bytes) + byteCount)
         totals.messages = UInt64(Int(totals.messages) + added)
         totals.bytes = UInt64(Int(totals.bytes) + byteCount)
-        line.amounts.storedBytes += byteCount
+        storedBytes += byteCount - shared
+        totals.storedBytes += byteCount - shared
+        line.amounts.storedBytes += byteCount - shared
+        recordSize()
+    }
+
+    private func recordSize() {
+        let size = storedBytes &+ Int(messages) &* MemoryLayout<Entry>.stride
+        if size > totals.largest.bytes || totals.largest.queue == ObjectIdentifier(self) {
+            totals.largest = (ObjectIdentifier(self), size)
+        }
     }
 
     /// Returns the index of the first entry, removed or not, whose sequence number is at least

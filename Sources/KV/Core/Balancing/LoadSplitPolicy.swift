@@ -10,6 +10,9 @@ public struct LoadSplitPolicy: SplitPolicy {
     public var utilizationMin = 0.05
     /// The least share of the load that each half must get.
     public var shareMin = 0.25
+    /// A wildcard SUBSCRIBE queries every `retain` range, so load creates no more of them than
+    /// this.
+    public var retainRangesMax = 16
 
     public init(loadMin: Int = 2_000) { self.loadMin = loadMin }
 
@@ -17,6 +20,9 @@ public struct LoadSplitPolicy: SplitPolicy {
         guard loadMin > 0, range.sustainedLoad >= loadMin, range.age >= ageMin,
             range.loopUtilization >= utilizationMin
         else { return .keep }
+        guard range.store != .retain || range.rangeCount < retainRangesMax else {
+            return .postpone(reason: "load: more ranges would slow wildcard subscriptions")
+        }
         guard let median = range.loadMedian, median.smallerShare >= shareMin else {
             return .postpone(reason: "load: no key divides it; one key may be hot")
         }

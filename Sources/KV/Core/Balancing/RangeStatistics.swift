@@ -35,6 +35,8 @@ public struct RangeStatistics: Equatable, Sendable {
     public var endKey: [UInt8]?
     /// The stored bytes.
     public var bytes = 0
+    /// The part of `bytes` that the largest queue holds, which no split can divide.
+    public var largestKeyBytes = 0
     /// The stored sessions, routes or retained messages.
     public var keys = 0
     /// The mean load over the sliding window.

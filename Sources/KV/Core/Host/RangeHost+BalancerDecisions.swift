@@ -71,6 +71,7 @@ extension RangeHost {
         range.startKey = bounds.start
         range.endKey = bounds.end
         range.bytes = Int(clamping: size.bytes)
+        range.largestKeyBytes = replica.machine.largestRecordBytes
         range.keys = Int(clamping: size.keys)
         range.load = meter.load
         range.sustainedLoad = meter.sustainedLoad

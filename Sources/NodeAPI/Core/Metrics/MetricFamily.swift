@@ -65,7 +65,7 @@ package struct MetricFamily: Sendable {
                 "By tenant",
                 [
                     tenantConnections, tenantBytesIn, tenantBytesOut, events, drops, quotaUsed,
-                    quotaLimit,
+                    quotaLimit, tenantBuffered,
                 ]
             ),
             ("By listener", [listenerConnections, listenerBytesIn, listenerBytesOut]),
@@ -85,6 +85,9 @@ package struct MetricFamily: Sendable {
     package static let tenantConnections = Self(
         "tenant_connections", .gauge, ["tenant"],
         "Connections by tenant. Tenants that are not listed are summed under an empty name.")
+    package static let tenantBuffered = Self(
+        "tenant_buffered_bytes", .gauge, ["tenant"],
+        "Memory of the tenant's messages on their way to clients.")
     package static let tenantBytesIn = Self(
         "tenant_received_bytes_total", .counter, ["tenant"], "Bytes of MQTT packets received.")
     package static let tenantBytesOut = Self(

@@ -48,6 +48,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case replicasDiverged, replicasDamaged, damagedStateKept
     // Roles.
     case frontNodes, storeNodes
+    // Budgets.
+    case memoryBuffered, memoryBufferBudget, queueBudgetUsed, queueBudget, rangesUsed
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -320,6 +322,21 @@ package enum MetricTable {
             "Memory that counts towards limits.memory, including the kernel's for connections."),
         MetricDescriptor(
             .memoryLimit, "memory_limit_bytes", .common, "limits.memory; 0 if there is none."),
+        MetricDescriptor(
+            .memoryBuffered, "memory_buffered_bytes", .common,
+            "Memory of messages on their way to clients. A shared message counts once."),
+        MetricDescriptor(
+            .memoryBufferBudget, "memory_buffer_budget_bytes", .common,
+            "The part of limits.memory that tenants divide for those messages."),
+        MetricDescriptor(
+            .queueBudgetUsed, "queue_budget_used_bytes", .common,
+            "What persistent sessions and their queues count against limits.queuedBytes."),
+        MetricDescriptor(
+            .queueBudget, "queue_budget_bytes", .common,
+            "limits.queuedBytes, or its automatic value."),
+        MetricDescriptor(
+            .rangesUsed, "ranges_used_percent", .common,
+            "Ranges of the largest store, as a percentage of cluster.balancer.rangesMax."),
         MetricDescriptor(
             .lateTurns, "loop_turns_late", .counter,
             "Event loop iterations that took longer than limits.loopLag."),

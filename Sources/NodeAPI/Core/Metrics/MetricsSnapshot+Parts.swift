@@ -71,19 +71,27 @@ extension MetricsSnapshot {
     }
 }
 
-extension MetricsSnapshot.Quota {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(resource.rawValue)
-        writer.append(bigEndian: used)
-        writer.append(bigEndian: limit)
+extension MetricsSnapshot.Tenant {
+    func encodeQuotas(into writer: inout ByteWriter) {
+        var rows = quotas.map { ($0.resource.rawValue, $0.used, $0.limit) }
+        if bufferedBytes > 0 { rows.append((.max, bufferedBytes, 0)) }
+        writer.append(list: rows) {
+            $0.append($1.0)
+            $0.append(bigEndian: $1.1)
+            $0.append(bigEndian: $1.2)
+        }
     }
 
-    /// Returns nil for a resource that only a later release knows.
-    init?(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let resource = ResourceType(rawValue: try reader.readUInt8(bytes))
-        let (used, limit) = (try reader.readUInt64(bytes), try reader.readUInt64(bytes))
-        guard let resource else { return nil }
-        self.init(resource: resource, used: used, limit: limit)
+    /// Skips a resource that only a later release knows.
+    mutating func decodeQuotas(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        let rows = try reader.list(bytes) { reader throws(ByteShortage) in
+            try (reader.readUInt8(bytes), reader.readUInt64(bytes), reader.readUInt64(bytes))
+        }
+        for (number, used, limit) in rows {
+            if number == .max { bufferedBytes = used }
+            guard let resource = ResourceType(rawValue: number) else { continue }
+            quotas.append(.init(resource: resource, used: used, limit: limit))
+        }
     }
 }
 

@@ -22,12 +22,16 @@ package struct MetricsSnapshot: Equatable, Sendable {
         package var bytesIn: UInt64 = 0
         package var bytesOut: UInt64 = 0
         package var quotas: [Quota] = []
+        /// On the whole node. It is encoded as a quota of the resource 255, which older releases
+        /// skip.
+        package var bufferedBytes: UInt64 = 0
 
         package init(name: String) { self.name = name }
 
         /// Adds everything but the quotas.
         package mutating func add(_ other: Tenant) {
             connections &+= other.connections
+            bufferedBytes &+= other.bufferedBytes
             events.merge(other.events, uniquingKeysWith: &+)
             drops.merge(other.drops, uniquingKeysWith: &+)
             bytesIn &+= other.bytesIn
@@ -72,7 +76,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
             Self.append(counts: tenant.drops, to: &writer)
             writer.append(bigEndian: tenant.bytesIn)
             writer.append(bigEndian: tenant.bytesOut)
-            writer.append(list: tenant.quotas) { $1.encode(into: &$0) }
+            tenant.encodeQuotas(into: &writer)
         }
         writer.append(bigEndian: aggregatedTenants)
         writer.append(list: listeners) { $1.encode(into: &$0) }
@@ -101,10 +105,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
             tenant.drops = try Self.counts(bytes, &reader)
             tenant.bytesIn = try reader.readUInt64(bytes)
             tenant.bytesOut = try reader.readUInt64(bytes)
-            let quotas: [Quota?] = try reader.list(bytes) { reader throws(ByteShortage) in
-                try Quota(bytes, &reader)
-            }
-            tenant.quotas = quotas.compactMap { $0 }
+            try tenant.decodeQuotas(bytes, &reader)
             return tenant
         }
         aggregatedTenants = try reader.readUInt32(bytes)

@@ -58,6 +58,10 @@ extension WorkerShell {
         withLoop { $0.outputCount(id(connection)) }
     }
 
+    func stalledOutputBytes(_ connection: ConnectionKey) -> Int? {
+        withLoop { $0.stalledOutputBytes(id(connection)) }
+    }
+
     func close(_ connection: ConnectionKey, afterFlush: Bool) {
         let stage = stageOf(connection)
         if stage >= 0, stages[pointer: stage].pointee.isOpen {
@@ -70,9 +74,9 @@ extension WorkerShell {
         loop.close(id(connection), afterFlush: afterFlush)
     }
 
-    func pauseInput(_ connection: ConnectionKey) { loop.pauseReading(id(connection)) }
+    func pauseInput(_ connection: ConnectionKey) { withLoop { $0.pauseReading(id(connection)) } }
 
-    func resumeInput(_ connection: ConnectionKey) { loop.resumeReading(id(connection)) }
+    func resumeInput(_ connection: ConnectionKey) { withLoop { $0.resumeReading(id(connection)) } }
 
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
 
@@ -80,7 +84,7 @@ extension WorkerShell {
         // A WebSocket's input also holds the frame headers between the pieces of a packet, at most
         // a quarter of its size.
         let room = stageOf(connection) < 0 ? 0 : byteCount / 4 + FrameDecoder.rawBytesMax
-        loop.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax)
+        withLoop { $0.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax) }
     }
 
     func nodeWasFenced() { worker.isRecovering ? options.hasRecovered() : options.nodeWasFenced() }

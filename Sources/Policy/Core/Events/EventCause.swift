@@ -3,8 +3,8 @@ public struct EventCause: Equatable, Sendable {
     public var text: String
     /// Names of tenant settings or node options. The worker appends `=value` if it knows the value.
     public var options: [String]
-    /// The name of a newer event that is reported as a released kind, because a new case would break
-    /// the `switch` statements of embedding programs.
+    /// The name of a newer event that is reported as a released kind, because a new case would
+    /// break the `switch` statements of embedding programs.
     private(set) var eventName: String?
 
     public init(_ text: String, _ options: String...) {

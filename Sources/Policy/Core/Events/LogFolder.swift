@@ -156,7 +156,8 @@ package struct LogFolder: Sendable {
         }
         return Key(
             category: Category(
-                kind: record.event.kind, name: record.cause?.eventName, reason: record.drop?.reason),
+                kind: record.event.kind, name: record.cause?.eventName,
+                reason: record.drop?.reason),
             tenant: record.tenant, source: ExactName(client + "\0" + (record.cause?.text ?? "")))
     }
 

@@ -1,4 +1,4 @@
-/// Remembers which tenants the recent changes of access concerned, so that only their connections
+/// Remembers which tenants the recent changes of access or settings concerned, so that only they
 /// are checked again. Kept in memory only.
 ///
 /// Changes have ascending numbers. Holds the last change of at most `tenantsMax` tenants. A change

@@ -155,4 +155,25 @@ struct SortedPairs: Sendable {
         }
         return low
     }
+
+    /// The keys whose pairs differ from those in `old`. Pages that both share are skipped.
+    func keys(differingFrom old: SortedPairs) -> [[UInt8]] {
+        func address(_ page: [Pair]) -> UnsafeRawPointer? { page.withUnsafeBytes(\.baseAddress) }
+        var (new, earlier) = (pages[...], old.pages[...])
+        var keys: [[UInt8]] = []
+        while !new.isEmpty || !earlier.isEmpty {
+            if new.first.flatMap(address) == earlier.first.flatMap(address) {
+                (new, earlier) = (new.dropFirst(), earlier.dropFirst())
+            } else if let page = new.first,
+                earlier.first.map({ page[0].compare(Array($0[0].key)) <= 0 }) ?? true
+            {
+                keys += new.removeFirst().filter { old[Array($0.key)]?.value != $0.value }.map {
+                    Array($0.key)
+                }
+            } else {
+                keys += earlier.removeFirst().map { Array($0.key) }.filter { self[$0] == nil }
+            }
+        }
+        return keys
+    }
 }

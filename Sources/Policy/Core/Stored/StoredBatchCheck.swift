@@ -1,3 +1,5 @@
+import Base
+
 /// Tracks what the earlier changes of a batch would do, so that the whole batch can be checked
 /// against conditions and limits before anything is changed. Bounded by the size of a batch.
 struct StoredBatchCheck {
@@ -12,6 +14,9 @@ struct StoredBatchCheck {
     /// The number of records under each limit. The key's name is empty.
     private var counts: [StoredKey: Int] = [:]
     private var addedBytes = 0
+    private let version: ClusterVersion
+
+    init(_ version: ClusterVersion) { self.version = version }
 
     /// The record after the changes so far, or nil if it would not exist.
     func entry(of key: StoredKey, in configuration: StoredConfiguration) -> Entry? {
@@ -44,6 +49,6 @@ struct StoredBatchCheck {
             counts[group]
             ?? configuration.count(of: key.kind, in: isPerTenant ? .only(key.tenant) : .all)
         counts[group] = before + (new == nil ? -1 : 1)
-        return new == nil || before < StoredLimits.countMax(of: key.kind)
+        return new == nil || before < StoredLimits.countMax(of: key.kind, in: version)
     }
 }

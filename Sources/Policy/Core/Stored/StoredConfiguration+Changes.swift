@@ -12,8 +12,10 @@ extension StoredConfiguration {
     private static let expiredPerCall = 1_000
 
     /// Applies a batch completely or not at all.
-    package mutating func apply(_ batch: [StoredChange], write: Write) -> StoredOutcome {
-        var check = StoredBatchCheck()
+    package mutating func apply(
+        _ batch: [StoredChange], in version: ClusterVersion = .budgets, write: Write
+    ) -> StoredOutcome {
+        var check = StoredBatchCheck(version)
         var existed: [Bool] = []
         for (index, change) in batch.enumerated() {
             let current = check.entry(of: change.key, in: self)

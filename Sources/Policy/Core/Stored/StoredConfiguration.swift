@@ -43,16 +43,13 @@ package struct StoredConfiguration: Sendable {
         return self[kind].count(from: start, to: start.dropLast() + [1])
     }
 
-    /// The settings of every stored tenant.
-    var tenantSettings: [TenantName: TenantOverrides] {
-        var settings: [TenantName: TenantOverrides] = [:]
-        self[.tenant].scan(from: []) { pair in
-            if let tenant = Versioned<StoredTenant>(pair)?.record {
-                settings[tenant.name] = tenant.settings
-            }
-            return true
+    /// The tenants whose records differ from those in `old`. A deleted one has no settings.
+    func tenantChanges(since old: StoredConfiguration) -> [(TenantName, TenantOverrides?)] {
+        self[.tenant].keys(differingFrom: old[.tenant]).compactMap { key in
+            let new = self[.tenant][key].flatMap { Versioned<StoredTenant>($0) }?.record
+            let named = new ?? old[.tenant][key].flatMap { Versioned<StoredTenant>($0) }?.record
+            return named.map { ($0.name, new?.settings) }
         }
-        return settings
     }
 
     /// The total size of the records.

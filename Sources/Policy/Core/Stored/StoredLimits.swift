@@ -1,3 +1,5 @@
+import Base
+
 /// The limits of the replicated configuration. Every node keeps all of it in memory.
 package enum StoredLimits {
     /// The most changes in one batch, and their most bytes.
@@ -19,17 +21,20 @@ package enum StoredLimits {
     /// Beyond this total size, records of tenants may no longer grow. Records of the whole cluster
     /// still may, so that no tenant can prevent the operator from adding a ban or a key.
     package static let bytesMax = 2 << 30
+    /// The default of `sinks.countMax`.
+    package static let connectorsByDefault = 256
 
     /// The most records of a kind: bans and API keys for each tenant and for the whole cluster,
     /// and the others in total.
-    package static func countMax(of kind: StoredKind) -> Int {
+    package static func countMax(of kind: StoredKind, in version: ClusterVersion = .budgets) -> Int
+    {
         switch kind {
         case .tenant: TenantTable.maximumTenants
         case .user: 10_000_000
         case .rules: TenantTable.maximumTenants + 1
         case .ban: 100_000
         case .apiKey: 1_000
-        case .connector: 256
+        case .connector: version >= .budgets ? 4_096 : connectorsByDefault
         }
     }
 }

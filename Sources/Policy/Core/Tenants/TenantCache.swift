@@ -68,13 +68,13 @@ package struct TenantCache: ~Copyable {
         records[pointer: slot.index]
     }
 
-    /// Replaces every tenant's settings after a change; returns the slots whose values differ.
+    /// Replaces the settings of `tenants`, or with nil of all. Returns the slots that differ.
     package mutating func refresh(
-        epoch: UInt64, settings: (TenantName) -> TenantSettings
+        epoch: UInt64, tenants: [TenantName]? = nil, settings: (TenantName) -> TenantSettings
     ) -> [TenantSlot] {
         self.epoch = epoch
         var changed: [TenantSlot] = []
-        for index in 0..<Int32(records.count) {
+        for index in tenants?.compactMap({ slots[$0] }) ?? Array(0..<Int32(records.count)) {
             let record = records[pointer: index]
             let fresh = settings(record.pointee.name)
             if fresh != record.pointee.settings {

@@ -99,8 +99,11 @@ package struct TenantSettings: Equatable, Sendable {
     package var retainedMatchesMax = Int(Int32.max)
 
     // Queues.
-    package var sessionQueueMessagesMax = 1_000_000
-    package var sessionQueueBytesMax = 1 << 30
+    package var sessionQueueMessagesMax = 1_000_000 { didSet { isQueueLengthSet = true } }
+    package var sessionQueueBytesMax = 1 << 30 { didSet { isQueueSizeSet = true } }
+    /// Whether the operator has set those limits. A queue may outgrow one that is only a default.
+    package private(set) var isQueueLengthSet = false
+    package private(set) var isQueueSizeSet = false
     package var cleanSessionBacklogBytes = 16 << 20
     package var slowConsumerTimeoutSeconds = 10
     package var qos0DropOldest = false

@@ -83,9 +83,9 @@ package struct TenantTable: Sendable {
         epoch += 1
     }
 
-    /// Replaces the API's settings of all tenants.
-    mutating func replaceStored(_ settings: [TenantName: TenantOverrides]) {
-        stored = settings
+    /// Takes a tenant's settings from the replicated configuration.
+    mutating func replaceStored(_ overrides: TenantOverrides?, for tenant: TenantName) {
+        stored[tenant] = overrides
         epoch += 1
     }
 
@@ -102,5 +102,13 @@ package struct TenantTable: Sendable {
     /// The first conflict that arises if these settings override the configured ones.
     package func conflict(of overrides: TenantOverrides, for tenant: TenantName) -> String? {
         overrides.check(over: inheritedSettings(for: tenant)).errors.first
+    }
+
+    /// A table that knows only one tenant.
+    func restricted(to tenant: TenantName) -> TenantTable {
+        var table = self
+        table.configured = configured[tenant].map { [tenant: $0] } ?? [:]
+        table.stored = stored[tenant].map { [tenant: $0] } ?? [:]
+        return table
     }
 }

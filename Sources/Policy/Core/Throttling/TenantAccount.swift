@@ -10,7 +10,18 @@ package final class TenantAccount: Sendable {
     /// rate.
     private let cells = AtomicCells(count: ResourceType.allCases.count)
 
+    private let buffered = AtomicCells(count: 1)
+
     package init() {}
+
+    /// The part of `totalSessionMemoryBytes` that holds messages on their way to clients.
+    package var bufferedBytes: Int { Int(truncatingIfNeeded: buffered.load(0)) }
+
+    /// Returns the previous value of `bufferedBytes`. `change` may be negative.
+    package func addBufferedBytes(_ change: Int) -> Int {
+        adjust(.totalSessionMemoryBytes, by: change)
+        return Int(truncatingIfNeeded: buffered.add(0, UInt64(truncatingIfNeeded: change)))
+    }
 
     /// Takes `amount` of a resource if the limit allows it. A limit of 0 means unlimited. Totals
     /// are still counted in that case, so that a limit set later applies to the existing usage.

@@ -31,6 +31,7 @@ package final class ConfigurationStore: Sendable {
         var waiters: [(revision: UInt64, resume: @Sendable () -> Void)] = []
         var wakeLoops: @Sendable () -> Void = {}
         var admitsUsers = true
+        var connectorsMax = StoredLimits.connectorsByDefault
         /// Numbered by `restrictionCount`.
         var restrictions = RestrictionLog()
     }
@@ -67,6 +68,12 @@ package final class ConfigurationStore: Sendable {
         set { state.withLock { $0.admitsUsers = newValue } }
     }
 
+    /// This node's `sinks.countMax`.
+    package var connectorsMax: Int {
+        get { state.withLock { $0.connectorsMax } }
+        set { state.withLock { $0.connectorsMax = newValue } }
+    }
+
     package var ruleTables: StoredRuleTables { state.withLock { $0.view.rules } }
 
     /// Increases after each change that may take access away from a connected client.
@@ -80,7 +87,7 @@ package final class ConfigurationStore: Sendable {
     /// Why a tenant's settings conflict with each other or with this node's configuration file; nil
     /// if they can be stored.
     package func problem(with tenant: StoredTenant) -> String? {
-        tenants.snapshot.conflict(of: tenant.settings, for: tenant.name)
+        tenants.snapshot(of: tenant.name).conflict(of: tenant.settings, for: tenant.name)
     }
 
     /// Calls `resume` once the revision is in force, on any thread and possibly at once. Returns
@@ -163,7 +170,7 @@ package final class ConfigurationStore: Sendable {
                 revisions[.rules] == old.rules.revision
                 ? old.rules : StoredRuleTables(view.configuration, reusing: old.rules)
             if revisions[.tenant] != old.configuration.revisions[.tenant] {
-                tenants.replaceStored(view.configuration.tenantSettings)
+                tenants.replaceStored(view.configuration.tenantChanges(since: old.configuration))
             }
             install(view)
         }

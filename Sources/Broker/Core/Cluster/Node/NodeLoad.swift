@@ -44,6 +44,12 @@ package final class NodeLoad: Sendable {
         case storageTotal
         case reliesOnPeers
         case queuedBytes
+        /// The fields of `MemoryShares`.
+        case bufferedBytes
+        case bufferedSquares
+        case otherMemory
+        case workersWithCause
+        case readsWaitedAt
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -170,12 +176,13 @@ package final class NodeLoad: Sendable {
         }
     }
 
+    var queuedBytes: Int { signed(.queuedBytes) }
+
     package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
         let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
         let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
-        let queued = max(Int(truncatingIfNeeded: cells.load(Cell.queuedBytes.rawValue)), 0)
         let budget = limits.queuedBytesMax ?? automatic
-        var room = budget - queued
+        var room = budget - queuedBytes
         if disk > 0 {
             room = min(
                 room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
@@ -199,9 +206,42 @@ package final class NodeLoad: Sendable {
         MemoryPressure(rawValue: cells.load(Cell.pressure.rawValue)) ?? .none
     }
 
+    /// Records that one tenant's buffers have changed their size.
+    func recordBuffers(from before: Int, to after: Int) {
+        let squares = MemoryShares.square(after) - MemoryShares.square(before)
+        cells.add(Cell.bufferedBytes.rawValue, UInt64(truncatingIfNeeded: after - before))
+        cells.add(Cell.bufferedSquares.rawValue, UInt64(truncatingIfNeeded: squares))
+    }
+
+    /// When a read from storage last waited for memory on any worker.
+    var readsWaitedAt: Instant {
+        get { Instant(nanoseconds: cells.load(Cell.readsWaitedAt.rawValue)) }
+        set { cells.publish(Cell.readsWaitedAt.rawValue, newValue.nanoseconds) }
+    }
+
+    func countWorkersWithCause(_ change: Int) {
+        cells.add(Cell.workersWithCause.rawValue, UInt64(truncatingIfNeeded: change))
+    }
+
+    /// Whether the verdict of any tenant may have pressure.
+    var isAnyTenantShort: Bool {
+        cells.load(Cell.pressure.rawValue) | cells.load(Cell.workersWithCause.rawValue) != 0
+    }
+
+    package func shares(_ limits: NodeLimits) -> MemoryShares {
+        MemoryShares(
+            limits, buffered: signed(.bufferedBytes), squares: signed(.bufferedSquares),
+            other: signed(.otherMemory), measured: pressure)
+    }
+
+    private func signed(_ cell: Cell) -> Int {
+        max(Int(truncatingIfNeeded: cells.load(cell.rawValue)), 0)
+    }
+
     /// Records a measurement of memory use and returns the previous pressure level.
     package func measured(_ used: Int, _ limits: NodeLimits) -> MemoryPressure {
         let before = pressure
+        cells.publish(Cell.otherMemory.rawValue, UInt64(max(0, used - signed(.bufferedBytes))))
         cells.publish(Cell.memory.rawValue, UInt64(max(0, used)))
         cells.publish(
             Cell.pressure.rawValue, MemoryPressure.of(used, limits, before: before).rawValue)

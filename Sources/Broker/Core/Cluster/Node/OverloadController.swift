@@ -20,7 +20,10 @@ struct OverloadController: ~Copyable {
     /// Shared by all workers of the node.
     let nodeLoad: NodeLoad
     private(set) var limits: NodeLimits
+    /// The pressure for tenants that do not cause it.
     private(set) var pressure = MemoryPressure.none
+    /// Whether this worker has told the node that a tenant causes pressure.
+    private var hasCause = false
     /// True while memory is short or the loop lags. Publishes are checked only then.
     private(set) var isShedding = false
     private let limitStore: NodeLimitStore
@@ -38,6 +41,8 @@ struct OverloadController: ~Copyable {
     /// The cell of the session table at which the search for slow readers continues.
     private var nextCell = 0
     private var hasTimer = false
+    /// Set if the latest message that a queue refused had no space in its tenant's allowance.
+    var tenantOverBudget: (tenant: TenantSlot, at: Instant)?
 
     init(_ options: WorkerOptions) {
         nodeLoad = options.load
@@ -57,12 +62,22 @@ struct OverloadController: ~Copyable {
             limits = limitStore.current
             turnLengthMax = limits.loopLag.nanoseconds.magnitude
         }
-        pressure = nodeLoad.pressure
+        let isShort = nodeLoad.isAnyTenantShort
+        pressure = isShort ? commonPressure : .none
         let hasLagEnded = isLagReported && now >= lateUntil
         if hasLagEnded { isLagReported = false }
-        isShedding = pressure != .none || isLagReported
-        if pressure != .none { armTimer(&timers, now: now) }
+        isShedding = isShort || isLagReported
+        if isShort { armTimer(&timers, now: now) }
         return hasLagEnded
+    }
+
+    @inline(never)
+    private var commonPressure: MemoryPressure { nodeLoad.shares(limits).commonPressure }
+
+    mutating func recordCause(_ exists: Bool, _ timers: inout TimerWheel, now: Instant) {
+        if exists != hasCause { nodeLoad.countWorkersWithCause(exists ? 1 : -1) }
+        hasCause = exists
+        if exists { armTimer(&timers, now: now) }
     }
 
     // MARK: Loop lag
@@ -110,7 +125,9 @@ struct OverloadController: ~Copyable {
     /// `mayResume`: the client may have a persistent session. It is admitted under memory pressure,
     /// because only the client can empty its queue.
     func admit(mayResume: @autoclosure () -> Bool, now: Instant) -> Admission {
-        if nodeLoad.pressure != .none, !mayResume() { return .shortOfMemory }
+        if nodeLoad.pressure != .none, commonPressure != .none, !mayResume() {
+            return .shortOfMemory
+        }
         if isLate(at: now) { return .loopLate }
         return nodeLoad.acquireClientSlot(limits) ? .admitted : .connectionLimit
     }
@@ -133,11 +150,16 @@ struct OverloadController: ~Copyable {
 
     /// The cause of a publish that failed with `code` after it had passed the checks of its
     /// connection.
-    func publishFailureCause(_ code: ReasonCode) -> EventCause {
+    func publishFailureCause(
+        _ code: ReasonCode, of tenant: TenantSlot, _ allowance: BacklogAllowance, now: Instant
+    ) -> EventCause {
         guard code == .quotaExceeded else {
-            return pressure == .over ? .shortOfMemory : DropReason.storeError.cause
+            return DropReason.storeError.cause
         }
         guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
+        if let last = tenantOverBudget, last.tenant == tenant, now - last.at < .seconds(1) {
+            return allowance.cause
+        }
         return EventCause(
             "a queue, the QoS 2 outbox or a quota for retained messages is full",
             "SessionInboxSize", "SessionQueueBytes", "TotalRetainTopics",

@@ -10,6 +10,7 @@ import Policy
 ///   memory over   also: QoS 0 dropped, QoS 1 and 2 rejected, slow readers disconnected
 ///   loop late     new clients rejected, QoS 0 dropped
 /// ```
+/// `MemoryShares` decides to which tenants the memory rows apply.
 /// Without overload, the cost for a publish is one check of `isShedding`.
 extension Worker {
     // MARK: State
@@ -107,8 +108,10 @@ extension Worker {
     /// Rejects a client without a persistent session under memory pressure. Called once it is known
     /// whether such a session exists.
     func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
-        guard !hasSession, nodeLoad.pressure != .none else { return true }
-        rejectAtAdmission(.serverBusy, .shortOfMemory, session)
+        guard !hasSession, nodeLoad.isAnyTenantShort else { return true }
+        let verdict = memoryVerdict(session.pointee.tenant)
+        guard verdict.pressure != .none else { return true }
+        rejectAtAdmission(.serverBusy, verdict.cause, session)
         return false
     }
 
@@ -129,7 +132,7 @@ extension Worker {
             dropIncoming(.loopLate, packet, Self.name(topic), session)
             return true
         }
-        switch nodeLoad.pressure {
+        switch memoryVerdict(session.pointee.tenant).pressure {
         case .none: return false
         case .high:
             slow(session)
@@ -139,6 +142,11 @@ extension Worker {
             refuseForMemory(packet, topic, session)
             return true
         }
+    }
+
+    func publishFailureCause(_ code: ReasonCode, _ tenant: TenantSlot) -> EventCause {
+        if code != .quotaExceeded, memoryVerdict(tenant).pressure == .over { return .shortOfMemory }
+        return overload.publishFailureCause(code, of: tenant, backlogAllowance(tenant), now: now)
     }
 
     private static func name(_ topic: UnsafeRawBufferPointer) -> String {
@@ -171,8 +179,9 @@ extension Worker {
 
     func overloadTimerFired() {
         overload.timerFired()
-        if overload.pressure == .over { shedSlowReaders() }
-        if overload.pressure != .none { overload.armTimer(&timers, now: now) }
+        guard nodeLoad.isAnyTenantShort else { return }
+        shedSlowReaders()
+        overload.armTimer(&timers, now: now)
     }
 
     /// Frees memory by disconnecting clients that do not read their output.
@@ -185,12 +194,21 @@ extension Worker {
                     || tenants.queuePolicy(session.pointee.tenant).hasUncheckedBacklog(
                         session, now: now)
             else { continue }
+            let verdict = memoryVerdict(session.pointee.tenant)
+            guard verdict.shedsSlowReaders else { continue }
             left -= 1
-            metrics.clientsShed &+= 1
-            disconnect(
-                session, .serverBusy,
-                .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
-                because: .shortOfMemory)
+            shedSlowReader(session, verdict)
+        }
+    }
+
+    func shedSlowReader(_ session: SessionHandle, _ verdict: MemoryShares.Verdict) {
+        metrics.clientsShed &+= 1
+        disconnect(
+            session, .serverBusy, .disconnect(.serverBusy(reason: verdict.cause.text)),
+            because: verdict.cause)
+        // Waiting for such a client to read its output would free nothing.
+        if verdict.isFull, session.pointee.flags.contains(.outputFull) {
+            port.close(session.pointee.connection, afterFlush: false)
         }
     }
 }

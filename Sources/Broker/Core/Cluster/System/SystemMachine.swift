@@ -51,7 +51,9 @@ package final class SystemMachine: RangeMachine {
         guard let batch = try? StoredChange.decode(command, &reader),
             position.version >= .isolation || !batch.contains(where: { $0.key.kind == .connector })
         else { return }
-        let outcome = change { $0.apply(batch) { Self.write($0, $1, output) } }
+        let outcome = change {
+            $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
+        }
         outcome.encode(into: &output.result)
     }
 

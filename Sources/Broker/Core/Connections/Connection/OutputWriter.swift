@@ -16,6 +16,8 @@ struct OutputWriter: ~Copyable {
     /// Nil unless a trace is running.
     var tracer: Tracer?
     private(set) var sent = TrafficCounters()
+    var memory = MemoryAccount()
+    private(set) var backlogs = OutputBacklogs()
 
     /// The port must outlive the writer.
     init(_ port: any WorkerPort) { self.port = UnownedPort(port) }
@@ -60,7 +62,7 @@ struct OutputWriter: ~Copyable {
 
     @inline(never)
     private mutating func claim(_ count: Int, _ session: SessionHandle) -> UnsafeMutableRawPointer {
-        settle(session)
+        if session.pointee.cursor >= 0 { settle(session) }
         let connection = session.pointee.connection
         let (before, room) = port.use {
             ($0.outputCount(connection), $0.claimOutput(connection, atLeast: count))
@@ -77,12 +79,16 @@ struct OutputWriter: ~Copyable {
 
     // MARK: Committing
 
-    /// Commits the session's written bytes to the port. `shared` is the end of the last packet,
-    /// which follows by reference, through `WorkerPort.appendShared`.
-    mutating func settle(
-        _ session: SessionHandle,
-        shared: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-    ) {
+    /// Commits the session's written bytes to the port.
+    @inline(never)
+    mutating func settle(_ session: SessionHandle) {
+        settle(session, shared: UnsafeRawBufferPointer(start: nil, count: 0), isShared: false)
+    }
+
+    /// `shared` is the end of the last packet, which follows through `WorkerPort.appendShared`.
+    /// `isShared` says that other receivers may hold it too.
+    @inline(__always)
+    mutating func settle(_ session: SessionHandle, shared: UnsafeRawBufferPointer, isShared: Bool) {
         let index = session.pointee.cursor
         guard index >= 0 else { return }
         session.pointee.cursor = -1
@@ -96,6 +102,9 @@ struct OutputWriter: ~Copyable {
             tracer.sent(bytes, shared: shared, session)
         }
         sent.count(written &+ sharedCount, session)
+        if cursor.pointee.before &+ written >= OutputBacklogs.bytesMin || isShared {
+            recordBacklog(cursor.pointee, shared: sharedCount, session)
+        }
         if session.pointee.flags.contains(.writeWatched) {
             writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
         }
@@ -139,6 +148,52 @@ struct OutputWriter: ~Copyable {
     private mutating func isSettledAbove(_ limit: Int, _ session: SessionHandle) -> Bool {
         settle(session)
         return unsentCount(session) > limit
+    }
+
+    // MARK: Memory
+
+    @inline(never)
+    private mutating func recordBacklog(
+        _ cursor: OutputCursors.Cursor, shared: Int, _ session: SessionHandle
+    ) {
+        guard session.pointee.phase == .live else { return }
+        let packets = UnsafeRawBufferPointer(
+            start: cursor.position - cursor.written, count: cursor.written)
+        let change = backlogs.wrote(packets, shared: shared, before: cursor.before, session)
+        let tenant = session.pointee.tenant
+        memory.charge(change, to: tenant)
+        guard !session.pointee.flags.contains(.outputFull) else { return }
+        if memory.checkBurst(tenant)
+            || memory.isFull(tenant)
+                && port.use({ $0.stalledOutputBytes(session.pointee.connection) }) != nil
+        {
+            session.pointee.flags.insert(.outputFull)
+        }
+    }
+
+    /// Measures the next connection of `backlogs`, which must not be empty. `stall` is the time
+    /// since its client last read, or nil if no output waits for it.
+    mutating func reviewNextBacklog(now: Instant) -> (session: SessionHandle, stall: Duration?) {
+        let session = backlogs.nextToReview()
+        settle(session)
+        guard let held = port.use({ $0.stalledOutputBytes(session.pointee.connection) }) else {
+            _ = endBacklog(session, isReset: false)
+            return (session, nil)
+        }
+        let (change, stall) = backlogs.recordStalled(
+            session, held: held, unsent: unsentCount(session), now: now)
+        memory.charge(change, to: session.pointee.tenant)
+        return (session, stall)
+    }
+
+    /// Releases a connection's charge. Returns the number of QoS 0 messages that it was stalled
+    /// with.
+    /// After a reset, the port may have discarded the output already.
+    mutating func endBacklog(_ session: SessionHandle, isReset: Bool) -> Int {
+        guard var entry = backlogs.remove(session) else { return 0 }
+        if !isReset { entry.unsent = min(entry.unsent, unsentCount(session)) }
+        memory.charge(-entry.charged, to: session.pointee.tenant)
+        return entry.unsentQoS0
     }
 
     // MARK: Write timeout

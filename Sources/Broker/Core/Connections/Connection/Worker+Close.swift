@@ -106,7 +106,7 @@ extension Worker {
         let session = sessions[index]
         if session.pointee.phase != .closing {
             reportLoss(reason, session)
-            leave(session)
+            if case .failed = reason { leave(session, isReset: true) } else { leave(session) }
         }
         output.settle(session)
         output.tracer?.forget(session)
@@ -164,7 +164,7 @@ extension Worker {
 
     /// Removes the session from this worker: drops its routes, detaches its persistent session, and
     /// releases its client id and quotas.
-    private func leave(_ session: SessionHandle) {
+    private func leave(_ session: SessionHandle, isReset: Bool = false) {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
@@ -189,7 +189,16 @@ extension Worker {
         } else if session.pointee.flags.contains(.owned) {
             release(sessionName(session), session.pointee.ownerEpoch)
         }
-        let unsent = session.pointee.windows.queue.count
+        let queued = session.pointee.windows.queue.count
+        if queued > 0 {
+            output.memory.recordDequeued(
+                queued, bytes: session.pointee.windows.queue.byteCount, session.pointee.tenant)
+        }
+        storageReads.end(session)
+        // A persistent member's queue holds only leases, which its groups have taken back.
+        let unsent =
+            output.endBacklog(session, isReset: isReset)
+            + (session.pointee.windows.isStored ? 0 : queued)
         if unsent > 0 {
             countDrop(
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent

@@ -14,7 +14,9 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        if message.reason == .slowConsumer || message.reason == .queueFull {
+        if message.reason == .slowConsumer || message.reason == .queueFull
+            || message.reason == .overBudget
+        {
             // Evict immediately, because the next push could follow a gap in the messages.
             return withSession(SessionRef(token: message.connectionToken)) { session in
                 evict(session, message.reason)
@@ -60,6 +62,8 @@ extension Worker {
                 because: EventCause("taken over: another connection uses the same client id"))
         case .slowConsumer: disconnectSlowConsumer(session, because: .publisherTimedOut)
         case .queueFull: disconnectSlowConsumer(session, because: DropReason.overflow.cause)
+        case .overBudget:
+            disconnectSlowConsumer(session, because: backlogAllowance(session.pointee.tenant).cause)
         case .terminated:
             // The session is still detached as usual, because its attach may have been applied
             // after the termination.

@@ -56,6 +56,7 @@ package struct QueuedMessage: BitwiseCopyable {
         self.flight = flight
     }
 
+    @inline(__always)
     package func releaseAll() {
         record.release()
         subscriptionIDs.free()

@@ -3,7 +3,8 @@ import Policy
 
 /// Decides what happens to a message whose stored queue is full or nearly full, and to its publish.
 ///
-/// The range of the queue only reports whether the message had room. Every consequence follows here.
+/// The range of the queue only reports whether the message had room. Every consequence follows
+/// here.
 package enum FullQueueRule {
     /// The kinds of queue that the rule distinguishes.
     package enum Receiver: CaseIterable, Sendable {

@@ -82,6 +82,11 @@ struct SessionQueuePolicy {
             dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
     }
 
+    func allowGrowth(_ terms: inout InsertTerms) {
+        terms.mayOutgrowMessages = isolates && !tenant.pointee.settings.isQueueLengthSet
+        terms.mayOutgrowBytes = isolates && !tenant.pointee.settings.isQueueSizeSet
+    }
+
     // MARK: Isolation
 
     var whenFull: SlowConsumerPolicy { tenant.pointee.settings.slowConsumerPolicy }

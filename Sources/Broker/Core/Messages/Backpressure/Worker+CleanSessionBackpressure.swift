@@ -16,7 +16,10 @@ extension Worker {
         let policy = tenants.queuePolicy(session.pointee.tenant)
         // Never delay a client for its own queue: it may not consume while it waits for its
         // acknowledgement.
-        guard policy.isNearlyFull(session, pressure: overload.pressure),
+        guard
+            policy.isNearlyFull(
+                session,
+                pressure: output.memory.isFull(session.pointee.tenant) ? .high : overload.pressure),
             message.publisherHash != session.pointee.publisherHash
         else { return }
         reportSlowConsumer(session)

@@ -12,6 +12,9 @@ extension Worker {
         let receiver = receiver(outcome, task, index)
         let policy = tenants.queuePolicy(task.tenant).whenFull
         let (loss, effect) = FullQueueRule.decide(policy, receiver, outcome)
+        if loss != nil {
+            overload.tenantOverBudget = loss == .overBudget ? (task.tenant, now) : nil
+        }
         switch loss {
         case nil: break
         case .queueFull: reportOverflow(task, index, isOldest: false, 1)

@@ -15,10 +15,15 @@ import Policy
 ///     at the deadline: acknowledge, and ProgressQuery.timeout ──> disconnects the subscriber
 /// ```
 extension Worker {
+    @inline(__always)
+    func backlogAllowance(_ tenant: TenantSlot?) -> BacklogAllowance {
+        tenants.backlogAllowance(tenant, nodeLoad.queueSpace(limits))
+    }
+
     /// The insert terms for a message that no publisher waits for, such as a replayed retained
     /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
-        let allowance = tenants.backlogAllowance(tenant, nodeLoad.queueSpace(limits))
+        let allowance = backlogAllowance(tenant)
         return InsertTerms(
             limits: tenants.queuePolicy(tenant).storedLimits,
             backlogBytesMax: allowance.queueBytesMax,
@@ -31,9 +36,14 @@ extension Worker {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
+        let version = sendBuffer.versions.active
+        if version >= .budgets { tenants.queuePolicy(tenant).allowGrowth(&terms) }
+        if progress.hasSpace == false, terms.tenantLevel == .withinLimit, version >= .isolation {
+            terms.tenantLevel = .atLimit
+        }
         terms.hasStaleRoutes =
             !progress.waits && clock.readTime >= routeLease.expiresAt
-            && sendBuffer.versions.active >= .isolation
+            && version >= .isolation
         terms.holdsWhenFull =
             FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard)
             && progress.origin.canBeHeld(sessions)
@@ -50,6 +60,13 @@ extension Worker {
         let isForGroup = isolation.isEssential(task.returning, tenant, policy)
         let salt = UInt64(tenant.index) | (isForGroup ? 1 << 32 : 0)
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: salt) }
+        if receiver == .sink, storedBackpressure[key] == nil {
+            events.report(.overflowed, tenant, client: key) {
+                record(tenant, Array(clientID), because: .sinkHoldsPublishers) {
+                    .session(.overflowed(isOldest: false, dropCount: 0))
+                }
+            }
+        }
         let delays =
             storedBackpressure[key]
             ?? StoredQueueDelays(
@@ -57,7 +74,8 @@ extension Worker {
                 name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant, isForEssentialGroup: isForGroup)
         publish.pointee.remaining += 1
-        isolation.plans.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
+        isolation.plans.recordDelay(
+            of: publish, queue: key, tenants, isolation.budgets, &timers, now: now)
         let waitsWhileFull =
             FullQueueRule.holds(policy.whenFull, receiver)
             && publish.pointee.origin.canBeHeld(sessions)
@@ -97,8 +115,7 @@ extension Worker {
         _ name: SessionName, timeout: ProgressQuery.Timeout? = nil, _ operation: Operation
     ) -> Bool {
         let tenant = name.tenant.withRawSpan { TenantName(bytes: $0) }
-        let allowance = tenants.backlogAllowance(
-            tenant.flatMap { tenants.slot(of: $0) }, nodeLoad.queueSpace(limits))
+        let allowance = backlogAllowance(tenant.flatMap { tenants.slot(of: $0) })
         let query = ProgressQuery(
             session: name, backlogBytesMax: allowance.queueBytesMax,
             tenantLevel: allowance.level(in: sendBuffer.versions.active), timeout: timeout)
@@ -120,6 +137,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
+        if let request = ForgetSourcesCommand(requestIn: message) { return survey.add(request) }
         propose(message)
     }
 

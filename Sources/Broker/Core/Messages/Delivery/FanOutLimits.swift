@@ -19,6 +19,7 @@ package struct FanOutLimits: Sendable {
     package var storedWindow = 512
     /// The maximum total size of the messages that wait for slices, and of their route plans.
     package var storedBytesMax = 256 << 20
+    package var deduplication = DeduplicationLimits()
 
     package init() {}
 }

@@ -64,10 +64,15 @@ extension Worker {
         guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
             session.pointee.pause.isFor(.outputBacklog)
                 || output.isAbove(
-                    WorkerLimits.outputQoS0Max + session.pointee.outputAllowance, session)
+                    output.memory.isFull(session.pointee.tenant)
+                        ? OutputBacklogs.bytesMin
+                        : WorkerLimits.outputQoS0Max + session.pointee.outputAllowance, session)
         else { return false }
         reportSlowConsumer(session)
-        drop(.slowConsumer, message, session)
+        drop(
+            .slowConsumer, message, session,
+            because: output.memory.isFull(session.pointee.tenant)
+                ? memoryVerdict(session.pointee.tenant).cause : nil)
         return true
     }
 
@@ -227,13 +232,14 @@ extension Worker {
     private func writeLargePayload(_ message: inout Message, _ session: SessionHandle) {
         let payload = message.payload
         let connection = session.pointee.connection
-        output.settle(session, shared: payload)
+        output.settle(session, shared: payload, isShared: isFanOut || message.hasRecord)
         var unsent = payload.count
         if unsent >= WorkerLimits.directPayloadMin, !isFanOut, !message.hasRecord {
             unsent -= port.sendNow(connection, payload)
         }
         guard unsent > 0 else { return }
         let record = message.record()
+        output.memory.charge(record, to: session.pointee.tenant)
         port.appendShared(connection, record, record.count - unsent..<record.count)
     }
 
@@ -302,7 +308,7 @@ extension Worker {
             }
         }
         record.retain()
-        tenants.countMemory(record.count, session.pointee.tenant)
+        output.memory.recordEnqueued(record, session.pointee.tenant)
         session.pointee.windows.enqueue(
             QueuedMessage(
                 record: record, qos: options.qos, retain: options.retain,
@@ -328,7 +334,7 @@ extension Worker {
             recordOverflow(session, isOldest: true)
             let oldest = session.pointee.windows.dequeue()
             if oldest.flight != 0 { groupAcknowledgements.discardWaiting(oldest.flight, session) }
-            tenants.countMemory(-oldest.record.count, session.pointee.tenant)
+            output.memory.recordDequeued(bytes: oldest.record.count, session.pointee.tenant)
             let message = Message(
                 record: oldest.record.bytes, tenant: session.pointee.tenant, block: oldest.record)
             drop(.overflow, message, session)

@@ -56,7 +56,8 @@ extension Worker {
                 cleanBackpressure.seal(delayed, .nobody)
             } else {
                 let tracker = track(&progress)
-                isolation.plans.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+                isolation.plans.recordDelay(
+                    of: trackers[tracker], tenants, isolation.budgets, &timers, now: now)
                 cleanBackpressure.seal(delayed, .publish(tracker))
             }
         }
@@ -64,7 +65,7 @@ extension Worker {
         if case .outbox(let task) = origin {
             // The groups' inboxes may be in different ranges, and one client may be a member of
             // several groups. A queued message has not proposed its inserts yet.
-            task.holdsLane = progress.tracker != nil && plan.hasSeveralUnorderedGroups
+            task.holdsLane = progress.tracker != nil && plan.groups.count > 1
             if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }
         }
@@ -436,7 +437,9 @@ extension Worker {
         guard let done = trackers.finishLeg(of: tracker) else { return }
         if done.delayedPlan != 0 { isolation.plans.endDelay(done.delayedPlan, now: now) }
         // Once others have moved on, a backlog that grew offline must not delay them on its return.
-        if done.missedBy != 0, let full = isolation.takeBypassed(by: done) {
+        if done.missedBy != 0, let full = isolation.takeBypassed(by: done),
+            !isolation.budgets.isSpent(full.key, now: now)
+        {
             _ = charge(full.key, clientID: full.clientID, hasBudget: false)
         }
         finish(done.origin, done.outcome)
@@ -468,6 +471,8 @@ struct FanOutProgress {
     let origin: PublishOrigin
     /// True for QoS 1 and 2: every receiver group must respond.
     var waits: Bool
+    /// Whether the tenant has space for all stored copies; nil until the first are proposed.
+    var hasSpace: Bool?
     var tracker: TrackerRef?
     var source: PublishSource?
 

@@ -39,6 +39,9 @@ extension Worker {
             inserts.forEach { propose($0, message.tenant, &progress, returning: nil, round: nil) }
         }
         let count = list.count
+        if count > 1, progress.hasSpace == nil {
+            progress.hasSpace = hasSpace(for: message, receivers.routeCount)
+        }
         limitFanOut(&list, message)
         metrics.storedOut &+= UInt64(list.count)
         store(&message, list, progress.origin.outboxSource, &progress)
@@ -47,6 +50,16 @@ extension Worker {
             receiverList = list
         }
         return count
+    }
+
+    /// Judges a fan-out as a whole, because usage is known only after its commands are applied.
+    private func hasSpace(for message: borrowing Message, _ receivers: Int) -> Bool {
+        let slice = fanOuts.stored.slice(payloadBytes: message.payload.count)
+        let commands =
+            client.map[.inbox].count * (receivers / slice + 1) + receivers
+            / InboxLimits.receiversPerCommandMax
+        return backlogAllowance(message.tenant).fits(
+            size: message.recordSize, receivers: receivers, commands: commands)
     }
 
     /// Queues the message if it must be inserted in slices, or behind such a message. Until its

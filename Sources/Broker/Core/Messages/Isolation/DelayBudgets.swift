@@ -4,8 +4,9 @@ import Policy
 /// How long each subscriber has kept messages from other subscribers, and which are isolated.
 ///
 /// ```
-///   no entry --charge--> charged --budget used up--> isolated
-///       ^-------- `window` after the first charge, or after the isolation began --'
+///   no entry --charge--> charged --budget used up--> isolated --`isolationSpan`--> spent
+///       ^                   |                            ^----------charge-----------|
+///       '---------------- `window` ----------------------------------------------------'
 /// ```
 /// Every worker of the cluster has a copy, so a budget outlasts reconnects and changes of node. The
 /// worker that charges tells the others, and they keep the higher value. Bounded by
@@ -15,15 +16,21 @@ struct DelayBudgets: ~Copyable {
     struct Balance: Equatable {
         var used: Duration
         var isIsolated: Bool
-        /// The time until the subscriber gets a new budget.
+        /// The time until the isolation ends, or else until the subscriber gets a new budget.
         var remaining: Duration
     }
 
     private struct Entry {
         var used = Duration.zero
-        var isIsolated = false
+        /// Nil until the budget is spent.
+        var isolatedUntil: Instant?
         var expiresAt: Instant
         var chargedAt: Instant?
+
+        mutating func isolate(until end: Instant, now: Instant) {
+            if isolatedUntil == nil { expiresAt = now + IsolationLimits.window }
+            isolatedUntil = max(isolatedUntil ?? end, end)
+        }
     }
 
     private struct Account {
@@ -45,9 +52,20 @@ struct DelayBudgets: ~Copyable {
     /// The time for which the subscriber stays isolated, or nil if it is not.
     func isolation(of key: SubscriberKey, now: Instant) -> Duration? {
         guard now < isolatedUntil, let entry = accounts[key.tenant]?.entries[key.hash],
-            entry.isIsolated, now < entry.expiresAt
+            let end = entry.isolatedUntil, now < end
         else { return nil }
-        return entry.expiresAt - now
+        return end - now
+    }
+
+    /// Whether a subscriber of the tenant may have spent its budget.
+    func hasSpent(in tenant: TenantSlot, now: Instant) -> Bool {
+        guard let end = accounts[tenant]?.isolatedUntil, end > .zero else { return false }
+        return now < end + IsolationLimits.window
+    }
+
+    func isSpent(_ key: SubscriberKey, now: Instant) -> Bool {
+        guard let entry = accounts[key.tenant]?.entries[key.hash] else { return false }
+        return entry.isolatedUntil != nil && now < entry.expiresAt
     }
 
     /// Charges one review interval, or less if another publisher's worker has just charged the
@@ -57,28 +75,35 @@ struct DelayBudgets: ~Copyable {
         guard var entry = entry(key, now: now) else {
             return Balance(used: budget, isIsolated: true, remaining: .zero)
         }
-        guard !entry.isIsolated else { return nil }
+        guard entry.isolatedUntil ?? .zero <= now else { return nil }
         let secondsBefore = entry.used.components.seconds
         let interval = IsolationLimits.reviewInterval
         entry.used += entry.chargedAt.map { min(now - $0, interval) } ?? interval
         entry.chargedAt = now
-        if entry.used >= budget {
-            (entry.isIsolated, entry.expiresAt) = (true, now + IsolationLimits.window)
+        defer { store(entry, key) }
+        guard entry.used >= budget || entry.isolatedUntil != nil else {
+            guard entry.used.components.seconds > secondsBefore else { return nil }
+            return Balance(used: entry.used, isIsolated: false, remaining: entry.expiresAt - now)
         }
-        store(entry, key)
-        guard entry.isIsolated || entry.used.components.seconds > secondsBefore else { return nil }
-        return Balance(
-            used: entry.used, isIsolated: entry.isIsolated, remaining: entry.expiresAt - now)
+        // A tenant's isolations end together, so that one probe renews them all.
+        let common = accounts[key.tenant]?.isolatedUntil ?? .zero
+        let end = common > now + interval ? common : now + IsolationLimits.isolationSpan
+        entry.isolate(until: end, now: now)
+        return Balance(used: entry.used, isIsolated: true, remaining: end - now)
     }
 
     /// Takes the balance that another worker has reported.
     mutating func merge(_ balance: Balance, of key: SubscriberKey, now: Instant) {
-        guard balance.remaining > .zero, var entry = entry(key, now: now), !entry.isIsolated,
-            balance.isIsolated || balance.used > entry.used
+        guard balance.remaining > .zero, var entry = entry(key, now: now),
+            balance.isIsolated || entry.isolatedUntil == nil && balance.used > entry.used
         else { return }
         entry.used = max(entry.used, balance.used)
-        entry.isIsolated = balance.isIsolated
-        entry.expiresAt = now + min(balance.remaining, IsolationLimits.window)
+        if balance.isIsolated {
+            entry.isolate(
+                until: now + min(balance.remaining, IsolationLimits.isolationSpan), now: now)
+        } else {
+            entry.expiresAt = now + min(balance.remaining, IsolationLimits.window)
+        }
         store(entry, key)
     }
 
@@ -102,8 +127,8 @@ struct DelayBudgets: ~Copyable {
 
     private mutating func store(_ entry: Entry, _ key: SubscriberKey) {
         accounts[key.tenant, default: Account()].entries[key.hash] = entry
-        guard entry.isIsolated else { return }
-        let until = max(entry.expiresAt, accounts[key.tenant]?.isolatedUntil ?? .zero)
+        guard let end = entry.isolatedUntil else { return }
+        let until = max(end, accounts[key.tenant]?.isolatedUntil ?? .zero)
         accounts[key.tenant]?.isolatedUntil = until
         isolatedUntil = max(isolatedUntil, until)
     }

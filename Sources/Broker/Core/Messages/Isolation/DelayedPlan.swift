@@ -1,5 +1,6 @@
 import Base
 import Dist
+import Inbox
 import MQTT
 import Policy
 
@@ -25,9 +26,18 @@ final class DelayedPlan {
 
     /// What a subscriber must be able to receive, to be harmed by the delay.
     struct Sample: Equatable {
-        let publisher: UInt64
+        /// The publisher of the plan's latest message. It is no witness for its own messages.
+        var publisher: UInt64 = 0
         /// The hashes of a plan's latest topics. Empty if none is known.
-        let topics: [UInt64]
+        var topics: [UInt64] = []
+        /// A stored queue causes the delay, so a QoS 0 subscriber is no witness.
+        var needsAcknowledgement = false
+
+        func admits(_ options: UInt8, subscriber: UInt64) -> Bool {
+            subscriber != publisher
+                && !(needsAcknowledgement
+                    && SubscriptionOptions(rawValue: options).maximumQoS == .atMostOnce)
+        }
     }
 
     let id: UInt32
@@ -43,10 +53,13 @@ final class DelayedPlan {
     /// Keys of `StoredBackpressure`.
     private(set) var queues: [UInt64] = []
     private var topics: [UInt64] = []
-    private var otherPlans: [(plan: RoutePlan, usedAt: Instant, topics: [UInt64])] = []
-    /// The harm since a first subscriber was isolated, and when that is forgotten.
-    private var furtherHarm = (time: Duration.zero, until: Instant.zero)
+    private var otherPlans: [(plan: RoutePlan, usedAt: Instant, sample: Sample)] = []
     private var harmsUntil = Instant.zero
+    /// Until then, a stored queue counts as a cause of the delay.
+    private var isStoredUntil = Instant.zero
+    private var promptProbeAt = Instant.zero
+    /// Whether the next witness leads to a charge at once, without waiting for the review.
+    private var isPrompt = false
     /// The stored receiver at which the next probes begin. It stays at one that keeps up.
     private var cursor = 0
 
@@ -86,7 +99,9 @@ final class DelayedPlan {
         return true
     }
 
-    func add(queue: UInt64) {
+    func add(queue: UInt64, now: Instant) {
+        if now >= isStoredUntil { harmsUntil = .zero }
+        isStoredUntil = now + IsolationLimits.delayerMemory
         if queues.count < IsolationLimits.queuesPerPlan, !queues.contains(queue) {
             queues.append(queue)
         }
@@ -95,10 +110,11 @@ final class DelayedPlan {
     func keepQueues(where isDelaying: (UInt64) -> Bool) { queues.removeAll { !isDelaying($0) } }
 
     /// Records that one of the delayed publishers has published with another plan.
-    func add(_ other: RoutePlan, now: Instant) {
+    func add(_ other: RoutePlan, of publisher: UInt64, now: Instant) {
         guard other.base != plan.base else { return }
         if let known = otherPlans.firstIndex(where: { $0.plan.base == other.base }) {
             otherPlans[known].usedAt = now
+            otherPlans[known].sample.publisher = publisher
             return
         }
         if otherPlans.count == IsolationLimits.otherPlansPerPlan {
@@ -107,17 +123,14 @@ final class DelayedPlan {
             otherPlans.removeFirst().plan.release()
         }
         other.retain()
-        otherPlans.append((other, now, []))
+        otherPlans.append((other, now, Sample(publisher: publisher)))
     }
 
     /// Takes over what is known from another plan that has delayed the same publisher.
     func succeed(_ other: DelayedPlan, now: Instant) {
-        for (plan, topics) in other.watched {
-            add(plan, now: now)
-            for topic in topics { add(topic: topic, of: plan) }
-        }
-        if now < other.furtherHarm.until, other.furtherHarm.time > furtherHarm.time {
-            furtherHarm = other.furtherHarm
+        for (plan, sample) in other.watched(at: now) {
+            add(plan, of: sample.publisher, now: now)
+            for topic in sample.topics { add(topic: topic, of: plan) }
         }
     }
 
@@ -131,22 +144,27 @@ final class DelayedPlan {
         if used.base == plan.base {
             add(to: &topics)
         } else if let known = otherPlans.firstIndex(where: { $0.plan.base == used.base }) {
-            add(to: &otherPlans[known].topics)
+            add(to: &otherPlans[known].sample.topics)
         }
-    }
-
-    /// Counts one review that has found harm although a subscriber is isolated already. Returns
-    /// false once those exceed `budget`, so that the budgets of many subscribers do not add up.
-    func spendCommonBudget(_ budget: Duration, now: Instant) -> Bool {
-        if now >= furtherHarm.until { furtherHarm = (.zero, now + IsolationLimits.window) }
-        furtherHarm.time += IsolationLimits.reviewInterval
-        return furtherHarm.time <= budget
     }
 
     // MARK: Probes
 
-    private var watched: [(plan: RoutePlan, topics: [UInt64])] {
-        [(plan, topics)] + otherPlans.map { ($0.plan, $0.topics) }
+    private func watched(at now: Instant) -> [(plan: RoutePlan, sample: Sample)] {
+        var all =
+            [(plan, Sample(publisher: publisher, topics: topics))]
+            + otherPlans.map { ($0.plan, $0.sample) }
+        for index in all.indices { all[index].1.needsAcknowledgement = now < isStoredUntil }
+        return all
+    }
+
+    /// When to probe outside the reviews, because a subscriber without a budget may have begun a
+    /// delay. Nil if such a probe is due already.
+    func beginPromptProbe(now: Instant) -> Instant? {
+        guard promptProbeAt < now else { return nil }
+        promptProbeAt = max(now, promptProbeAt + IsolationLimits.promptProbeSpacing)
+        isPrompt = true
+        return promptProbeAt
     }
 
     /// Returns the probes of one review. `own` is the address of this worker.
@@ -158,61 +176,91 @@ final class DelayedPlan {
             other.plan.release()
             return true
         }
-        var probes = watched.flatMap { plan, topics in
-            let sample = Sample(publisher: publisher, topics: topics)
-            return plan.cleanReceivers(own: own, publisher: publisher).map {
-                Probe.sessions($0.address, tokens: $0.tokens, sample)
-            }
-        }
-        let total = watched.reduce(0) { $0 + $1.plan.stored.count + $1.plan.groups.count }
-        let count = min(total, IsolationLimits.queueProbesPerReview)
         func isDelayer(_ id: [UInt8]) -> Bool {
             delayers.contains(SubscriberKey(tenant, clientID: id), now: now)
         }
+        let watched = watched(at: now)
+        var probes = watched.flatMap { plan, sample in
+            plan.cleanReceivers(own: own, publisher: sample.publisher) {
+                !isDelayer(plan.inboxID(of: $0))
+            }
+            .map { Probe.sessions($0.address, tokens: $0.tokens, sample) }
+        }
+        let total = watched.reduce(0) { $0 + $1.plan.stored.count + $1.plan.groups.count }
+        let count = min(total, IsolationLimits.queueProbesPerReview)
         for step in 0..<count {
             let place = Place(position: (cursor + step) % total)
-            guard let id = queue(at: place, tenantName, isDelayer), !isDelayer(id) else { continue }
+            guard let id = queue(at: place, tenantName, now: now, isDelayer) else { continue }
             probes.append(.queue(clientID: id, place))
         }
         if total > 0 { cursor = (cursor + count) % total }
         return probes
     }
 
-    func topics(at place: Place) -> [UInt64] { locate(place)?.topics ?? [] }
+    func topics(at place: Place, now: Instant) -> [UInt64] {
+        locate(place, now: now)?.sample.topics ?? []
+    }
 
-    private func locate(_ place: Place) -> (plan: RoutePlan, topics: [UInt64], index: Int)? {
+    private func locate(_ place: Place, now: Instant) -> (
+        plan: RoutePlan, sample: Sample, index: Int
+    )? {
         var index = place.position
-        for (plan, topics) in watched {
+        for (plan, sample) in watched(at: now) {
             let count = plan.stored.count + plan.groups.count
-            if index < count { return (plan, topics, index) }
+            if index < count { return (plan, sample, index) }
             index -= count
         }
         return nil
     }
 
-    /// Returns nil for the publisher's No Local subscription, and for a group of delaying members.
+    /// The stored queue that shows whether a receiver keeps up. Nil if it can be no witness.
     private func queue(
-        at place: Place, _ tenantName: [UInt8], _ isDelayer: ([UInt8]) -> Bool
+        at place: Place, _ tenantName: [UInt8], now: Instant, _ isDelayer: ([UInt8]) -> Bool
     ) -> [UInt8]? {
-        guard let (plan, _, index) = locate(place) else { return nil }
+        guard let (plan, sample, index) = locate(place, now: now) else { return nil }
+        func witness(_ clientID: UnsafeRawBufferPointer, _ options: UInt8) -> [UInt8]? {
+            let id = [UInt8](clientID)
+            let hash = MessageRecord.publisherHash(tenant: tenantName, clientID: id)
+            // A sink stores every message, whatever the QoS of its route is.
+            return (SinkQueueID.matches(id) || sample.admits(options, subscriber: hash))
+                && !isDelayer(id) ? id : nil
+        }
         if index < plan.stored.count {
-            let id = [UInt8](plan.string(plan.stored[index].clientID))
-            let isOwn = MessageRecord.publisherHash(tenant: tenantName, clientID: id) == publisher
-            let options = SubscriptionOptions(rawValue: plan.stored[index].options)
-            return isOwn && options.noLocal ? nil : id
+            return witness(plan.string(plan.stored[index].clientID), plan.stored[index].options)
         }
         let group = plan.groups[index - plan.stored.count]
-        let members = plan.members.dropFirst(Int(group.firstMember)).prefix(Int(group.memberCount))
-        let isDelaying = members.allSatisfy {
-            $0.isStored && isDelayer([UInt8](plan.string($0.clientID)))
+        guard group.memberCount > 0, !isDelayer(plan.inboxID(of: group)) else { return nil }
+        if group.isOrdered {
+            let member = plan.members[
+                plan.orderedMember(of: group, publisherHash: sample.publisher)]
+            return member.isStored ? witness(plan.string(member.clientID), member.options) : nil
         }
-        return isDelaying ? nil : plan.queue(of: group, publisher: publisher)
+        let hasWitness = plan.members(of: group).contains {
+            !$0.isStored || witness(plan.string($0.clientID), $0.options) != nil
+        }
+        return hasWitness ? plan.inboxID(of: group) : nil
     }
 
-    /// Records that a probe has found a subscriber that keeps up.
-    func recordWitness(at place: Place?, now: Instant) {
+    /// The probe that confirms a group of clean members whose queue is short. Only their workers
+    /// know who they are and which QoS they have. Nil for a group with a persistent member.
+    func memberProbe(at place: Place, turn: Int, now: Instant) -> Probe? {
+        guard let (plan, sample, index) = locate(place, now: now), index >= plan.stored.count else {
+            return nil
+        }
+        let members = Array(plan.members(of: plan.groups[index - plan.stored.count]))
+        guard !members.isEmpty, !members.contains(where: \.isStored) else { return nil }
+        let address = members[turn % members.count].address
+        let tokens = members.filter { $0.address == address }.map(\.token)
+        return .sessions(
+            address, tokens: Array(tokens.prefix(IsolationLimits.tokensPerMessage)), sample)
+    }
+
+    /// Records that a probe has found a subscriber that keeps up. Returns whether to charge at
+    /// once.
+    func recordWitness(at place: Place?, now: Instant) -> Bool {
         harmsUntil = now + IsolationLimits.witnessValidity
         if let place { cursor = place.position }
+        return exchange(&isPrompt, with: false)
     }
 
     /// The clean sessions that may cause the delay. Members of essential groups are left out.
@@ -229,7 +277,7 @@ extension RoutePlan {
     /// The filters through which clean sessions get this publisher's messages, by worker. A
     /// `$share` group is judged by its queue instead.
     fileprivate func cleanReceivers(
-        own: WorkerAddress, publisher: UInt64, groups isWanted: (PlanGroup) -> Bool = { _ in true }
+        own: WorkerAddress, publisher: UInt64, groups isWanted: (PlanGroup) -> Bool
     ) -> [(address: WorkerAddress, tokens: [UInt64])] {
         let most = IsolationLimits.tokensPerMessage
         var found = addresses.map { ($0.address, Array(otherTokens[$0.tokenRange].prefix(most))) }
@@ -241,11 +289,7 @@ extension RoutePlan {
         return found
     }
 
-    /// The stored queue that shows whether a group keeps up with this publisher, if there is one.
-    fileprivate func queue(of group: PlanGroup, publisher: UInt64) -> [UInt8]? {
-        guard group.memberCount > 0 else { return nil }
-        guard group.isOrdered else { return inboxID(of: group) }
-        let member = members[orderedMember(of: group, publisherHash: publisher)]
-        return member.isStored ? [UInt8](string(member.clientID)) : nil
+    fileprivate func members(of group: PlanGroup) -> some Collection<PlanMember> {
+        members.dropFirst(Int(group.firstMember)).prefix(Int(group.memberCount))
     }
 }

@@ -30,14 +30,21 @@ struct DelayedPlans {
     /// a stored queue in `StoredBackpressure`, or nil if clean sessions cause the delay.
     mutating func recordDelay(
         of publish: UnsafeMutablePointer<PublishTracker>, queue: UInt64? = nil,
-        _ tenants: borrowing TenantRegistry, _ timers: inout TimerWheel, now: Instant
+        _ tenants: borrowing TenantRegistry, _ budgets: borrowing DelayBudgets,
+        _ timers: inout TimerWheel, now: Instant
     ) {
         guard let source = publish.pointee.source, tenants.queuePolicy(source.tenant).isolates,
             let entry = entry(for: source, &timers, now: now)
         else { return }
-        if let queue { entry.add(queue: queue) }
+        if let queue { entry.add(queue: queue, now: now) }
         guard publish.pointee.delayedPlan != entry.id else { return }
         publish.pointee.delayedPlan = entry.id
+        if !entry.isDelayed, budgets.hasSpent(in: source.tenant, now: now),
+            let due = entry.beginPromptProbe(now: now)
+        {
+            _ = timers.schedule(
+                at: due, token: UInt64(entry.id), kind: TimerKind.delayReview.rawValue)
+        }
         entry.beginDelay(of: source.publisher)
         let publisher = SubscriberKey(tenant: source.tenant, hash: source.publisher)
         let first = byPublisher[publisher]
@@ -57,7 +64,7 @@ struct DelayedPlans {
     func observe(_ message: borrowing Message, _ plan: RoutePlan, now: Instant) {
         let publisher = SubscriberKey(tenant: message.tenant, hash: message.publisherHash)
         guard let entry = byPublisher[publisher] else { return }
-        entry.add(plan, now: now)
+        entry.add(plan, of: message.publisherHash, now: now)
         entry.add(topic: BucketHash.hash(message.topicName), of: plan)
     }
 

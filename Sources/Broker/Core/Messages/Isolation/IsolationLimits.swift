@@ -1,7 +1,13 @@
 /// The intervals and bounds of the `isolate` policy.
 package enum IsolationLimits {
-    /// The time in which a subscriber may use its budget, and for which it is isolated afterwards.
+    /// The time in which a subscriber may use its budget, and for which it has none afterwards.
     package static let window = Duration.seconds(300)
+    /// How long one finding of harm isolates a subscriber that has no budget.
+    static let isolationSpan = Duration.seconds(3)
+    /// All slow subscribers of a tenant together have this many budgets.
+    static let commonBudgets = 2
+    /// The least time between two probes of a plan outside the reviews.
+    static let promptProbeSpacing = Duration.milliseconds(20)
     /// The interval at which delays are judged and charged.
     static let reviewInterval = Duration.milliseconds(200)
     /// How long the finding that a subscriber keeps up is valid. It outlasts one late response.

@@ -3,10 +3,10 @@ import KV
 import Policy
 
 /// What workers tell each other about delays under the `isolate` policy. Any of these may be lost:
-/// the next review repeats it.
+/// the next review repeats it. A list is a count u16 and its values u64.
 ///
 /// ```
-///   1 probe     plan u32 | tokens | publisher u64 | topics      a list: count u16 | u64 ...
+///   1 probe     plan u32 | tokens | publisher u64 | topics | 1 if it needs acknowledgement
 ///   2 keepsUp   plan u32 | place u32 (all ones for none)
 ///   3 charge    tokens | has budget u8
 ///   4 balance   tenant bytes16 | subscriber u64 | used ms u32 | remaining ms u32 | isolated u8
@@ -27,7 +27,13 @@ enum IsolationMessage: Equatable {
     /// Sends nothing to another node while that could run a release that does not know the message.
     func send(from own: WorkerAddress, to other: WorkerAddress, _ sendBuffer: SendBuffer) {
         guard other.node == own.node || sendBuffer.versions.active >= .isolation else { return }
-        sendBuffer.send(.isolation, to: other) { encode(into: &$0) }
+        let isCurrent = other.node == own.node || sendBuffer.versions.active >= .budgets
+        sendBuffer.send(.isolation, to: other) {
+            encode(into: &$0)
+            if isCurrent, case .probe(_, _, let sample) = self, sample.needsAcknowledgement {
+                $0.append(UInt8(1))
+            }
+        }
     }
 
     private func encode(into writer: inout ByteWriter) {
@@ -71,7 +77,8 @@ enum IsolationMessage: Equatable {
             let plan = try reader.readUInt32(bytes)
             let tokens = try Self.tokens(bytes, &reader)
             let sample = try DelayedPlan.Sample(
-                publisher: reader.readUInt64(bytes), topics: Self.tokens(bytes, &reader))
+                publisher: reader.readUInt64(bytes), topics: Self.tokens(bytes, &reader),
+                needsAcknowledgement: !reader.isAtEnd)
             self = .probe(plan: plan, tokens: tokens, sample)
         case 2:
             let (plan, place) = try (reader.readUInt32(bytes), reader.readUInt32(bytes))

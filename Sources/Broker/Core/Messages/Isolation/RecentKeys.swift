@@ -2,7 +2,7 @@ import Base
 
 /// A set that forgets each key after one to two times `IsolationLimits.delayerMemory`.
 ///
-/// Owned by one worker. Beyond `IsolationLimits.recentKeysMax` in that time, it ignores new keys.
+/// Owned by one worker. Beyond `IsolationLimits.recentKeysMax` in that time, it contains all keys.
 struct RecentKeys {
     private var keys = TwoGenerations<SubscriberKey, Void>()
     private var rotatesAt = Instant.zero
@@ -14,7 +14,7 @@ struct RecentKeys {
 
     mutating func contains(_ key: SubscriberKey, now: Instant) -> Bool {
         rotate(now: now)
-        return keys[key] != nil
+        return keys[key] != nil || keys.count >= IsolationLimits.recentKeysMax
     }
 
     private mutating func rotate(now: Instant) {

@@ -90,8 +90,11 @@ struct SubscriberIsolation: ~Copyable {
                 guard session.pointee.phase == .live, session.pointee.windows.queue.isEmpty,
                     !session.pointee.isOutputFull
                 else { continue }
-                let options = SubscriptionOptions(rawValue: subscribers[position].options)
-                if options.noLocal, session.pointee.publisherHash == sample.publisher { continue }
+                let member = session.pointee.cold?.share?.membership(slot: FilterToken(token).slot)
+                let options = member?.options.rawValue ?? subscribers[position].options
+                guard sample.admits(options, subscriber: session.pointee.publisherHash) else {
+                    continue
+                }
                 if delayers.contains(SubscriberKey(session), now: now) { continue }
                 let client = SubscriberKey(
                     session.pointee.tenant, clientID: session.pointee.names.clientID)

@@ -36,6 +36,9 @@ extension SubscriberKey {
         self.init(session.pointee.tenant, clientID: [0, 0] + Self.userAndAddress(session))
     }
 
+    /// The key of the budget that all subscribers of a tenant share.
+    init(allOf tenant: TenantSlot) { self.init(tenant: tenant, hash: 0) }
+
     /// A key for this subscriber together with the hash of a topic.
     func paired(with topic: UInt64) -> SubscriberKey {
         SubscriberKey(tenant: tenant, hash: hash &* 31 &+ topic)

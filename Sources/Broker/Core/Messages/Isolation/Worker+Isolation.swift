@@ -18,9 +18,13 @@ import Policy
 /// queue gets its messages on terms that never delay a publisher. Nothing here runs while all
 /// subscribers keep up.
 extension Worker {
-    func reviewDelays() {
-        for entry in isolation.plans.review(&timers, now: now) {
-            if entry.isHarmful(at: now) { chargeDelayers(of: entry) }
+    /// Reviews all plans if `id` is 0, and otherwise only probes that one.
+    func reviewDelays(of id: UInt32) {
+        let due =
+            id == 0
+            ? isolation.plans.review(&timers, now: now) : [isolation.plans[id]].compactMap { $0 }
+        for entry in due {
+            if id == 0, entry.isHarmful(at: now) { chargeDelayers(of: entry) }
             let name = tenants.name(of: entry.tenant)
             let probes = entry.nextProbes(
                 own: address, tenantName: name, &isolation.delayers, now: now)
@@ -46,22 +50,24 @@ extension Worker {
 
     // MARK: Charging
 
+    private func recordWitness(_ id: UInt32, at place: DelayedPlan.Place?) {
+        if let entry = isolation.plans[id], entry.recordWitness(at: place, now: now) {
+            chargeDelayers(of: entry)
+        }
+    }
+
     private func chargeDelayers(of entry: DelayedPlan) {
         let names = tenants[entry.tenant].pointee.settings.essentialSubscribers
-        let seconds = tenants[entry.tenant].pointee.settings.slowConsumerBudgetSeconds
-        let hasBudget =
-            !isolation.budgets.hasIsolated(in: entry.tenant, now: now)
-            || entry.spendCommonBudget(.seconds(seconds), now: now)
         for (worker, tokens) in entry.suspects(own: address, names)
         where !cluster.isLost(worker.node) {
-            IsolationMessage.charge(tokens: tokens, hasBudget: hasBudget)
+            IsolationMessage.charge(tokens: tokens, hasBudget: true)
                 .send(from: address, to: worker, sendBuffer)
         }
         entry.keepQueues { storedBackpressure[$0] != nil }
         for queue in entry.queues.compactMap({ storedBackpressure[$0] })
         where !queue.isForEssentialGroup && isEssential(queue.name, queue.tenant) == false {
             let key = SubscriberKey(queue.tenant, clientID: queue.name.clientID)
-            if charge(key, clientID: queue.name.clientID, hasBudget: hasBudget) {
+            if charge(key, clientID: queue.name.clientID) {
                 queue.stopDelaying()
             }
         }
@@ -77,7 +83,7 @@ extension Worker {
             let origin = SubscriberKey(originOf: session)
             let (key, clientID) = (SubscriberKey(session), session.pointee.clientID)
             if charge(
-                key, origin: hasBudget ? origin : nil, clientID: clientID, hasBudget: hasBudget)
+                key, origin: origin, clientID: clientID, hasBudget: hasBudget)
             {
                 cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
             }
@@ -85,15 +91,15 @@ extension Worker {
     }
 
     /// Charges a subscriber for one review interval. Returns whether it is isolated. It has no
-    /// budget of its own once the subscribers of its `origin` have used up theirs together.
+    /// budget of its own once its `origin`, or its whole tenant, has used up the common one.
     func charge(
         _ key: SubscriberKey, origin: SubscriberKey? = nil, clientID: [UInt8],
         hasBudget: Bool = true
     ) -> Bool {
         let tenant = tenants[key.tenant]
-        var budget = Duration.seconds(
-            hasBudget ? tenant.pointee.settings.slowConsumerBudgetSeconds : 0)
-        func debit(_ key: SubscriberKey) -> DelayBudgets.Balance? {
+        func debit(_ key: SubscriberKey, _ budgets: Int) -> DelayBudgets.Balance? {
+            let budget = Duration.seconds(
+                budgets * tenant.pointee.settings.slowConsumerBudgetSeconds)
             guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
                 return nil
             }
@@ -105,15 +111,19 @@ extension Worker {
             }
             return balance
         }
-        if let origin {
-            _ = debit(origin)
-            if isolation.budgets.isolation(of: origin, now: now) != nil { budget = .zero }
+        let wasSpent = isolation.budgets.isSpent(key, now: now)
+        var hasBudget = hasBudget && !wasSpent
+        for case (let common?, let budgets) in [
+            (SubscriberKey(allOf: key.tenant), IsolationLimits.commonBudgets), (origin, 1),
+        ] where hasBudget {
+            _ = debit(common, budgets)
+            hasBudget = !isolation.budgets.isSpent(common, now: now)
         }
-        guard let balance = debit(key) else {
+        guard let balance = debit(key, hasBudget ? 1 : 0) else {
             return isolation.budgets.isolation(of: key, now: now) != nil
         }
-        guard balance.isIsolated else { return false }
-        let seconds = Int(balance.remaining.components.seconds)
+        guard balance.isIsolated, !wasSpent else { return balance.isIsolated }
+        let seconds = Int(IsolationLimits.window.components.seconds)
         events.report(.subscriberIsolated, key.tenant, client: key.hash) {
             record(key.tenant, clientID) { .session(.subscriberIsolated(seconds: seconds)) }
         }
@@ -153,15 +163,20 @@ extension Worker {
             guard let entry = isolation.plans[id], let result,
                 tenants.queuePolicy(entry.tenant).keepsUp(response: result, isGroup: isGroup)
             else { return }
+            if isGroup,
+                let probe = entry.memberProbe(at: place, turn: random.below(1 << 30), now: now)
+            {
+                return send(probe, for: entry)
+            }
             // Only the session's worker knows whether the rules discard what its queue receives.
             guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
                 owner.node == address.node || sendBuffer.versions.active >= .isolation
-            else { return entry.recordWitness(at: place, now: now) }
+            else { return recordWitness(id, at: place) }
             IsolationMessage.confirm(
                 plan: id, place: UInt32(clamping: place.position),
                 tenants[entry.tenant].pointee.name,
                 subscriber: SubscriberKey(entry.tenant, clientID: session.clientID).hash,
-                topics: entry.topics(at: place)
+                topics: entry.topics(at: place, now: now)
             ).send(from: address, to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal
@@ -193,7 +208,7 @@ extension Worker {
                 .send(from: address, to: sender, sendBuffer)
         case .keepsUp(let plan, let position):
             let place = position.map { DelayedPlan.Place(position: Int($0)) }
-            isolation.plans[plan]?.recordWitness(at: place, now: now)
+            recordWitness(plan, at: place)
         case .charge(let tokens, let hasBudget): chargeSessions(with: tokens, hasBudget: hasBudget)
         case .balance(let name, let subscriber, let balance):
             if let tenant = tenants.register(name) {

@@ -96,7 +96,7 @@ extension Worker {
         } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
             closeConnection(
                 session, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
-                because: overload.publishFailureCause(outcome.reasonCode))
+                because: publishFailureCause(outcome.reasonCode, session.pointee.tenant))
         } else if case .refused(.implementationSpecificError) = outcome,
             session.pointee.windows.inbound.waitingCount > Int(count)
         {
@@ -104,7 +104,7 @@ extension Worker {
             disconnect(
                 session, .serverBusy,
                 .disconnect(.serverBusy(reason: "a publish has failed while others are in flight")),
-                because: overload.publishFailureCause(outcome.reasonCode))
+                because: publishFailureCause(outcome.reasonCode, session.pointee.tenant))
         } else {
             return completePublish(serial, count: count, outcome.reasonCode, session)
         }
@@ -134,7 +134,7 @@ extension Worker {
                 closeConnection(
                     session,
                     .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
-                    because: overload.publishFailureCause(entry.reasonCode))
+                    because: publishFailureCause(entry.reasonCode, session.pointee.tenant))
                 return
             }
             sendAcknowledgement(
@@ -181,7 +181,7 @@ extension Worker {
             if !isQoS0, !session.pointee.windows.hasSendQuota { return }
             if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
             let queued = session.pointee.windows.dequeue()
-            tenants.countMemory(-queued.record.count, session.pointee.tenant)
+            output.memory.recordDequeued(bytes: queued.record.count, session.pointee.tenant)
             deliverQueued(queued, session)
             queued.releaseAll()
         }

@@ -14,7 +14,7 @@ extension AdminHandler {
         health.isOutOfService = worker.draining.isOutOfService
         health.toleratedFailures = toleratedFailures
         health.isLate = worker.overload.isLate(at: worker.now)
-        health.isShortOfMemory = worker.nodeLoad.pressure != .none
+        health.isShortOfMemory = worker.nodeLoad.shares(worker.limits).commonPressure != .none
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
         health.obstacles = worker.obstacles
         health.isDiskFull = worker.nodeLoad.isDiskFull
@@ -79,7 +79,7 @@ extension AdminHandler {
         snapshot[latency: .connect] = worker.metrics.latency.connect
         snapshot[latency: .delivery] = worker.metrics.latency.delivery
         snapshot[latency: .loopTurn] = worker.metrics.latency.turn
-        snapshot[.queuedBytes] = UInt64(clamping: worker.tenants.queuedBytes)
+        snapshot[.queuedBytes] = UInt64(clamping: worker.output.memory.queuedBytes)
         guard worker.address.worker == WorkerIndex(0) else { return }
         let nodes = nodeList
         snapshot[.nodes] = UInt64(nodes.count)
@@ -91,6 +91,14 @@ extension AdminHandler {
         snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0
         snapshot[.memoryUsed] = UInt64(worker.nodeLoad.memory)
         snapshot[.memoryLimit] = UInt64(clamping: worker.limits.memory)
+        let shares = worker.nodeLoad.shares(worker.limits)
+        snapshot[.memoryBuffered] = UInt64(shares.buffered)
+        snapshot[.memoryBufferBudget] = UInt64(shares.budget)
+        snapshot[.queueBudgetUsed] = UInt64(worker.nodeLoad.queuedBytes)
+        snapshot[.queueBudget] = UInt64(clamping: worker.nodeLoad.queueSpace(worker.limits).budget)
+        guard let most = worker.options.balancer?.rangesMax else { return }
+        let ranges = [StoreKind.dist, .inbox, .retain].map { worker.client.map[$0].count }
+        snapshot[.rangesUsed] = UInt64((ranges.max() ?? 0) * 100 / max(most, 1))
     }
 
     private func fillRanges(_ snapshot: inout MetricsSnapshot) {
@@ -119,12 +127,13 @@ extension AdminHandler {
 
     private func fillTenants(_ snapshot: inout MetricsSnapshot) {
         let totals = worker.events.totals(of: worker.tenants)
-        for index in 0..<Int32(worker.tenants.count) {
+        for index in worker.tenants.slotsForMetrics {
             let record = worker.tenants[TenantSlot(index)]
             var tenant = MetricsSnapshot.Tenant(name: record.pointee.name.text)
             tenant.connections = UInt64(record.pointee.account.used(.totalConnections))
             tenant.bytesIn = worker.sessions.received.byTenant[Int(index)]
             tenant.bytesOut = worker.output.sent.byTenant[Int(index)]
+            tenant.bufferedBytes = UInt64(clamping: record.pointee.account.bufferedBytes)
             tenant.quotas = Self.quotas(of: record)
             if let row = totals.tenants[record.pointee.name] {
                 tenant.events = Self.counted(row.events)

@@ -25,8 +25,8 @@ extension AdminHandler {
         guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
-        guard worker.nodeLoad.pressure != .over,
-            let tenant = worker.tenants.register(publish.tenant)
+        guard let tenant = worker.tenants.register(publish.tenant),
+            worker.memoryVerdict(tenant).pressure != .over
         else { return refuse(.busy) }
         let settings = worker.tenants[tenant].pointee.settings
         if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {

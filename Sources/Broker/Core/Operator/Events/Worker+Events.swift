@@ -123,7 +123,8 @@ extension Worker {
         let isLogged = [.notAuthorized, .topicNameInvalid, .payloadFormatInvalid].contains(code)
         let cause =
             code == .packetIdentifierInUse
-            ? EventCause("the packet identifier is in use") : overload.publishFailureCause(code)
+            ? EventCause("the packet identifier is in use")
+            : publishFailureCause(code, session.pointee.tenant)
         report(.publishRefused, session, because: cause, isRoutine: isLogged) {
             .publish(.publishRefused(packetID: Int(entry.packetID), code: code.logText))
         }
@@ -182,7 +183,7 @@ extension Worker {
         guard !session.pointee.windows.isStored else { return }
         while !session.pointee.windows.queue.isEmpty {
             let queued = session.pointee.windows.dequeue()
-            tenants.countMemory(-queued.record.count, session.pointee.tenant)
+            output.memory.recordDequeued(bytes: queued.record.count, session.pointee.tenant)
             let message = Message(
                 record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
             if queued.flight == 0 {
@@ -216,28 +217,29 @@ extension Worker {
         }
     }
 
-    /// Reports the messages that were sent to a transient session and whose receipt will never be
-    /// confirmed.
+    /// Counts as dropped the messages that were sent to a transient session and whose receipt will
+    /// never be confirmed. Those of a group go to another member, or are counted by its queue.
     private func reportUnconfirmed(_ session: SessionHandle) {
         let open = session.pointee.windows.outbound.base..<session.pointee.windows.outbound.next
         // A client that sent a normal DISCONNECT has chosen to abandon these messages.
         let isRoutine = session.pointee.flags.contains(.willDiscarded)
         for sequence in open {
             let packetID = Int(OutboundWindow.packetID(of: sequence))
-            switch session.pointee.windows.outbound.phase(of: sequence) {
-            case .finished, .awaitsPubcomp, .awaitsCommit: continue
-            case .awaitsPuback:
-                report(.qos1PushError, session, isRoutine: isRoutine) {
-                    .push(
-                        .qos1PushError(
-                            packetID: packetID, reason: "the connection ended before PUBACK"))
-                }
-            case .awaitsPubrec:
-                report(.qos2PushError, session, isRoutine: isRoutine) {
-                    .push(
-                        .qos2PushError(
-                            packetID: packetID, reason: "the connection ended before PUBREC"))
-                }
+            let phase = session.pointee.windows.outbound.phase(of: sequence)
+            guard phase == .awaitsPuback || phase == .awaitsPubrec else { continue }
+            let event = Event.push(
+                phase == .awaitsPuback
+                    ? .qos1PushError(
+                        packetID: packetID, reason: "the connection ended before PUBACK")
+                    : .qos2PushError(
+                        packetID: packetID, reason: "the connection ended before PUBREC"))
+            if session.pointee.cold?.share?.isKept(sequence) == true {
+                report(event.kind, session, isRoutine: isRoutine) { event }
+            } else {
+                countDrop(
+                    .sessionClosed, kind: event.kind, session.pointee.tenant,
+                    client: session.pointee.publisherHash, isRoutine: isRoutine
+                ) { record(session) { event } }
             }
         }
     }

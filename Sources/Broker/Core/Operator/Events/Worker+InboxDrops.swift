@@ -38,7 +38,12 @@ extension Worker {
             report(event, dropped, tenant, dropping: reason)
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
-            report(event, dropped, tenant, dropping: nil)
+            let (limits, allowance) = (
+                tenants.queuePolicy(tenant).storedLimits, backlogAllowance(tenant)
+            )
+            let isBudget =
+                dropped.count <= limits.messagesMax / 2 && allowance.queueBytesMax < limits.bytesMax
+            report(event, dropped, tenant, dropping: nil, because: isBudget ? allowance.cause : nil)
         case .nodeLost where isSink: break
         case .sessionEnded where isSink, .sessionExpired where isSink:
             guard dropped.count > 0 else { return }

@@ -69,7 +69,8 @@ extension Worker {
             subject: EventSubject(
                 user: String(decoding: user, as: UTF8.self), clientID: name, peer: ""),
             event: event())
-        record.cause = record.event.cause(inQueue: clientID) ?? cause
+        record.cause =
+            cause == .sinkHoldsPublishers ? cause : record.event.cause(inQueue: clientID) ?? cause
         return record
     }
 

@@ -6,11 +6,19 @@ extension Event {
     func cause(inQueue clientID: [UInt8]) -> EventCause? {
         guard SinkQueueID.matches(clientID) else { return nil }
         if kind == .queueNearlyFull {
-            return EventCause("the sink's queue has three quarters of its queueBytes")
+            return EventCause(
+                "the sink's queue has three quarters of its queueBytes or of its share of the disk")
         }
         guard kind == .overflowed else { return nil }
         return EventCause(
             "the sink's queue is full; see its queueBytes and whenFull", "limits.queuedBytes",
             "TotalPersistentSessionSpaceBytes")
     }
+}
+
+extension EventCause {
+    static let sinkHoldsPublishers = EventCause(
+        "the sink's queue is full, so its publishers wait; see its queueBytes and whenFull",
+        "limits.queuedBytes", "TotalPersistentSessionSpaceBytes"
+    ).named("SINK_HOLDS_PUBLISHERS")
 }

@@ -1,3 +1,4 @@
+import Base
 import NodeAPI
 
 /// The batches of sources and republishing sinks in which a publish has failed. The connector
@@ -5,22 +6,22 @@ import NodeAPI
 ///
 /// Owned by one worker. A channel has one batch in flight, so only its latest is kept.
 struct FailedBatches {
-    /// More than can publish at once. The table then starts again, to forget closed channels.
+    /// More than can publish at once. An older generation thus has only closed channels.
     private static let channelsMax = 8_192
 
-    private var latest: [UInt32: UInt32] = [:]
+    private var latest = TwoGenerations<UInt32, UInt32>()
 
     mutating func insert(_ ticket: UInt64) {
         guard ConnectorTicket.matches(ticket) else { return }
-        if latest.count >= Self.channelsMax { latest = [:] }
-        latest[ConnectorTicket.channel(of: ticket)] = ConnectorTicket.batch(of: ticket)
+        if latest.newerCount >= Self.channelsMax { latest.rotate() }
+        latest.insert(ConnectorTicket.batch(of: ticket), for: ConnectorTicket.channel(of: ticket))
     }
 
     /// Called when a publish arrives. Numbers wrap around, so a new batch clears the channel.
     mutating func admits(_ ticket: UInt64) -> Bool {
-        guard !latest.isEmpty, ConnectorTicket.matches(ticket) else { return true }
+        guard ConnectorTicket.matches(ticket) else { return true }
         if contains(.admin(ticket)) { return false }
-        latest[ConnectorTicket.channel(of: ticket)] = nil
+        _ = latest.remove(ConnectorTicket.channel(of: ticket))
         return true
     }
 

@@ -29,6 +29,8 @@ struct StoredReceivers {
         self.tenant = tenant
     }
 
+    var routeCount: Int { plan.stored.count }
+
     mutating func next() -> StoredReceiver? {
         let stored = plan.stored
         while position < stored.count {
@@ -130,11 +132,12 @@ final class InsertBatches {
     }
 
     /// Adds a receiver to its range's command. Receivers whose range is not known yet share one
-    /// command, which will be rejected.
+    /// command, which will be rejected. Returns the identity of the `Batch`.
+    @discardableResult
     func add(
         _ receiver: StoredReceiver, _ options: Inbox.DeliveryOptions,
         _ message: borrowing Message, by client: RangeClient
-    ) {
+    ) -> ObjectIdentifier {
         let bucket = tenant.withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: receiver.clientID)
         }
@@ -146,10 +149,11 @@ final class InsertBatches {
             clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
             subscriptionIDs: receiver.subscriptionIDs)
         batch.receivers.append(receiver.clientID)
-        guard var packets = following.take() else { return }
+        guard var packets = following.take() else { return ObjectIdentifier(batch) }
         batch.encoder.repeatMessage(count: packets.count) {
             packets.removeFirst(like: message).appendRecord(into: &$0)
         }
+        return ObjectIdentifier(batch)
     }
 
     /// Finishes each command and passes it to `body`.

@@ -80,9 +80,8 @@ package struct OutboxDispatchQueue {
 
 /// The dispatch queues of all outboxes that one worker fans out, keyed by outbox identity.
 ///
-/// Idle queues are evicted when there are too many. A duplicate from an evicted outbox would then
-/// reach online sessions twice, because QoS 2 delivery deduplicates by packet ID only within a
-/// connection. With the limit in use, that takes millions of publishers.
+/// Idle queues are evicted when there are too many. A message of an evicted outbox may be fanned
+/// out again, and its receivers then drop it.
 package struct OutboxDispatchQueues {
     /// The wills of a dead node fill the table. Each part grows and evicts by itself, so that no
     /// turn has to visit all queues.

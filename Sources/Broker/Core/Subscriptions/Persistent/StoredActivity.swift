@@ -21,7 +21,7 @@ struct StoredActivity {
     var replayed = ReplayedCopies()
     /// Entries that were pushed but not sent yet. Bounded by the credit, plus unstored QoS 0
     /// messages up to `WorkerLimits.pushWaitingMessages` and `pushWaitingBytes`.
-    private(set) var waiting: ArraySlice<PushMessage.Entry> = []
+    private(set) var waiting: ArraySlice<WaitingPush> = []
     /// The number of unstored QoS 0 messages in `waiting`. `unstoredBytes` is the size of their
     /// records.
     private var unstoredCount = 0
@@ -52,7 +52,7 @@ struct StoredActivity {
             || unstoredBytes >= WorkerLimits.pushWaitingBytes
     }
 
-    mutating func wait(_ entry: PushMessage.Entry) {
+    mutating func wait(_ entry: WaitingPush) {
         waiting.append(entry)
         countUnstored(entry, 1)
     }
@@ -60,15 +60,15 @@ struct StoredActivity {
     mutating func removeFirstWaiting() {
         countUnstored(waiting[waiting.startIndex], -1)
         // Free the record now, because a slice keeps its removed elements alive.
-        waiting[waiting.startIndex].record = []
+        waiting[waiting.startIndex].record = nil
         waiting.removeFirst()
         if waiting.isEmpty { waiting = [] }
     }
 
-    private mutating func countUnstored(_ entry: PushMessage.Entry, _ sign: Int) {
+    private mutating func countUnstored(_ entry: WaitingPush, _ sign: Int) {
         guard entry.sequence == 0 else { return }
         unstoredCount += sign
-        unstoredBytes += sign * entry.record.count
+        unstoredBytes += sign * (entry.record?.block.count ?? 0)
     }
 
     /// Records the PUBACKs of consecutive entries, and returns the size of their messages.

@@ -66,10 +66,13 @@ final class StoredState {
 
     /// Whether the client has completed everything that was pushed.
     var isIdle: Bool { !hasWaiting && openSizes.isEmpty }
+    /// The estimated size of the queued messages that have not been pushed.
+    var unreadBytes: Int { depthEstimate.bytes - finished.bytes - (bytesPushed - bytesFinished) }
+
     var hasWaiting: Bool { activity?.pointee.waiting.isEmpty == false }
     var isWaitingFull: Bool { activity?.pointee.isWaitingFull == true }
 
-    func wait(_ entry: PushMessage.Entry) { active.pointee.wait(entry) }
+    func wait(_ entry: WaitingPush) { active.pointee.wait(entry) }
     func removeFirstWaiting() { active.pointee.removeFirstWaiting() }
 
     /// Records the PUBACKs of consecutive entries. `transferred` must be empty, and the caller must
@@ -119,7 +122,7 @@ final class StoredState {
 
 /// The fields of the activity. Reading one allocates nothing.
 extension StoredState {
-    var waiting: ArraySlice<PushMessage.Entry> { activity?.pointee.waiting ?? [] }
+    var waiting: ArraySlice<WaitingPush> { activity?.pointee.waiting ?? [] }
 
     @inline(__always)
     var openSizes: OpenEntrySizes {

@@ -106,7 +106,10 @@ extension Worker {
         while !operations.refusedInserts.isEmpty {
             let refused = operations.refusedInserts
             operations.refusedInserts = []
-            for task in refused { insertFailed(task, .refused(.implementationSpecificError)) }
+            for task in refused {
+                for copy in task.replay ?? [] { replayInserted(copy, nil) }
+                insertFailed(task, .refused(.implementationSpecificError))
+            }
         }
     }
 
@@ -176,8 +179,10 @@ extension Worker {
         _ task: InsertTask, _ status: CompletionStatus, _ result: InsertResult?
     ) {
         task.diversionRound?.openInserts -= 1
-        if let copy = task.replay {
-            replayInserted(copy, result.flatMap { $0.count == 1 ? $0[0] : nil })
+        if let copies = task.replay {
+            for (index, copy) in copies.enumerated() {
+                replayInserted(copy, result.flatMap { $0.count == copies.count ? $0[index] : nil })
+            }
         }
         guard let result, result.count == task.receivers.count, result.count > 0 else {
             if let result, batchInserted(task, result) { return }
@@ -264,7 +269,10 @@ extension Worker {
         countDrop(
             reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
             isClientMessage: trackers.isFromClient(task.tracker)
-        ) { record(task.tenant, name) { .session(event) } }
+        ) {
+            let cause = reason == .queueBudget ? backlogAllowance(task.tenant).cause : nil
+            return record(task.tenant, name, because: cause) { .session(event) }
+        }
     }
 
     /// Reports that a range rejected a message for its receivers, or that the outcome is unknown.

@@ -2,6 +2,7 @@ import Base
 import Inbox
 import MQTT
 import NodeAPI
+import Policy
 
 /// Receives the entries that a leader pushes from a persistent session's queue, sends them to the
 /// client, and grants credit for more.
@@ -21,18 +22,22 @@ extension Worker {
         }
     }
 
-    /// Builds the current credit message; nil for a session that is not persistent. If the leader
-    /// that receives it does not know the session, the connection is closed.
+    /// Builds the current credit message; nil if the session is not persistent or has to wait. If
+    /// the leader that receives it does not know the session, the connection is closed.
     func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
         guard session.pointee.windows.isStored, let stored = session.pointee.stored else {
             return nil
         }
         if restarts { stored.restart() }
-        stored.messagesGranted = max(
-            stored.messagesGranted,
-            stored.messagesFinished + session.pointee.creditMessages(tenants))
-        stored.bytesGranted = max(
-            stored.bytesGranted, stored.bytesFinished + session.pointee.creditBytes(tenants))
+        if mayReadQueue(stored, session) {
+            stored.messagesGranted = max(
+                stored.messagesGranted,
+                stored.messagesFinished + session.pointee.creditMessages(tenants))
+            stored.bytesGranted = max(
+                stored.bytesGranted, stored.bytesFinished + session.pointee.creditBytes(tenants))
+        } else if !restarts {
+            return nil
+        }
         return CreditMessage(
             session: sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
             cursor: stored.cursor, restarts: restarts,
@@ -59,8 +64,11 @@ extension Worker {
         }
         // Smaller records are copied into the output instead of being shared.
         let block: SharedBlock? =
-            record.count < WorkerLimits.sharedPayloadMin ? nil : SharedBlock.copy(of: record)
+            record.count < WorkerLimits.sharedPayloadMin
+            ? nil : sharedRecords.block(for: record, hash).block
         defer { block?.release() }
+        // The review drops the record from `sharedRecords`, even if no session takes it.
+        if block != nil { output.memory.charge(0, to: TenantSlot(0)) }
         for message in messages { receive(message, block, from: sender) }
     }
 
@@ -79,6 +87,7 @@ extension Worker {
             guard session.pointee.ownerEpoch == message.ownerEpoch,
                 let stored = session.pointee.stored
             else { return }
+            storageReads.end(session)
             // The entries stay in the session's queue.
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
@@ -96,13 +105,21 @@ extension Worker {
                     return true
                 }
                 guard stored.take(entry) else { return true }
+                let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
+                let block = isLarge ? share(entry.record, session.pointee.tenant).block : block
+                defer { if isLarge { block?.release() } }
                 if !stored.hasWaiting, session.pointee.mayPush(entry.sequence, entry.flags) {
                     push(entry, block, stored, session)
                     return session.pointee.phase == .live
-                } else if entry.sequence == 0, stored.isWaitingFull {
+                } else if entry.sequence == 0,
+                    stored.isWaitingFull || output.memory.isFull(session.pointee.tenant)
+                {
                     dropUnsent(entry, session)
                 } else {
-                    stored.wait(entry.copy)
+                    block?.retain()
+                    let record = HeldRecord(block ?? SharedBlock.copy(of: entry.record))
+                    output.memory.charge(record.block, to: session.pointee.tenant)
+                    stored.wait(WaitingPush(entry, record))
                 }
                 return true
             }
@@ -121,7 +138,7 @@ extension Worker {
             session.pointee.mayPush(entry.sequence, entry.flags)
         {
             stored.removeFirstWaiting()
-            entry.withView { push($0, nil, stored, session) }
+            entry.withView { push($0, $1, stored, session) }
         }
     }
 

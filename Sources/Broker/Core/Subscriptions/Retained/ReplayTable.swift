@@ -17,7 +17,8 @@ struct ReplayTable {
         /// The most messages that the pages in flight can contain together.
         var requestedCount = 0
         /// The newest retained message of each topic that was delivered live meanwhile, by topic
-        /// hash. Replays skip it and older ones. Bounded by `WorkerLimits.liveRetainedVersionsMax`.
+        /// hash. Replays skip it and older ones. Beyond `WorkerLimits.liveRetainedVersionsMax`, it
+        /// grows only while a page is in flight, which could bring an older message.
         var live: [UInt64: LiveRetainedVersion] = [:]
     }
 
@@ -25,8 +26,10 @@ struct ReplayTable {
     private var entries: [UInt32: Entry] = [:]
     /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
     private var local = TenantRotation<ReplayTask>()
-    /// The wildcard pages that other workers are searching for, and the replays that wait to ask.
+    /// The pages that other workers are searching for, and the replays that wait to ask.
     var queries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
+    var sizes = PageSizes()
+    var shared = SharedReplays()
 
     // MARK: Start and end
 
@@ -149,7 +152,9 @@ struct ReplayTable {
         let generation = session.pointee.generation
         if let known = entries[generation]?.live[topicHash] {
             if (known.version, known.qos) >= (note.version, note.qos) { return }
-        } else if entries[generation]?.live.count ?? 0 >= WorkerLimits.liveRetainedVersionsMax {
+        } else if entries[generation]?.live.count ?? 0 >= WorkerLimits.liveRetainedVersionsMax,
+            requestedCount(session) == 0
+        {
             return
         }
         entries[generation, default: Entry()].live[topicHash] = note

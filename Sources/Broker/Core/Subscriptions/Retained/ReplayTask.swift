@@ -1,4 +1,6 @@
+import Base
 import MQTT
+import Policy
 import Retain
 
 /// The replay of retained messages to a new subscription, page by page.
@@ -47,6 +49,12 @@ final class ReplayTask {
         isWildcard = filter.contains(0x2B) || filter.contains(0x23)
     }
 
+    /// Identifies the next page in `PageSizes`. The ranges of one filter differ in what they hold.
+    func sizeKey(_ tenant: TenantSlot, _ hash: TableHash) -> UInt64 {
+        let range = position.key.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
+        return filter.withUnsafeBytes { hash.hash($0, salt: range) }
+    }
+
     /// Moves past a page, as `RetainPosition.advance` does. Returns false if no page follows.
     func advance(to cursor: [UInt8]?, rangeEnd: [UInt8]?) -> Bool {
         left > 0 && position.advance(to: cursor, rangeEnd: isWildcard ? rangeEnd : nil)
@@ -92,6 +100,11 @@ struct ReplayedCopy {
     let topic: UInt64
     /// The size of the record in bytes.
     let size: Int
+    let qos: QoS
+    /// The queue, which gets the message even if its connection ends first.
+    let tenant: TenantSlot
+    let clientID: [UInt8]
+    let incarnation: UInt64
 }
 
 /// The number and total size of the messages in one page of a replay.

@@ -89,7 +89,7 @@ extension Worker {
     /// messages, or for pages in flight that may use all the capacity.
     private func requestNextPage(_ task: ReplayTask, _ session: SessionHandle) {
         let room = replayRoom(session)
-        guard room > 0 else {
+        guard room > 0, !waitsForMemory(task, session) else {
             if task.beginVersionScan() {
                 queryRangeVersion(task, session)
             } else {
@@ -103,11 +103,19 @@ extension Worker {
         } else if host.home(of: .retain, at: task.position.key) != nil {
             // Read page by page, so that other clients do not wait for the whole replay.
             replays.scheduleLocalPage(task, session)
-        } else if task.isWildcard, !replays.queries.hasRoom(session.pointee.tenant) {
-            replays.queries.wait(task, of: session.pointee.tenant, now: now)
         } else {
             queryPage(task, free, session)
         }
+    }
+
+    /// Large messages stay in the store while their tenant's memory is full.
+    @inline(__always)
+    private func waitsForMemory(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
+        let tenant = session.pointee.tenant
+        return output.memory.isFull(tenant)
+            && replays.sizes.expected(task.sizeKey(tenant, hash), tenant, now: now)
+                >= StorageReads.bytesMin
+            && waitsForMemory(session)
     }
 
     /// Resumes the replays that waited for capacity reserved by pages in flight.
@@ -121,6 +129,10 @@ extension Worker {
     }
 
     private func queryPage(_ task: ReplayTask, _ room: Int, _ session: SessionHandle) {
+        let slot = session.pointee.tenant
+        guard replays.queries.hasRoom(slot) else {
+            return replays.queries.wait(task, of: slot, now: now)
+        }
         let tenant = tenants.name(of: session.pointee.tenant)
         // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
         // requests only one message, so that it does not reserve the capacity.
@@ -138,7 +150,8 @@ extension Worker {
             return
         }
         replays.beginPage(of: task, messagesMax: messagesMax)
-        if task.isWildcard { task.charge = replays.queries.charge(1, to: session.pointee.tenant) }
+        let share = replays.sizes.begin(task.sizeKey(slot, hash), slot, now: now)
+        task.charge = replays.queries.charge(share, to: slot)
     }
 
     /// Continues the replays that wait for their turn, by tenant in rotation. Pages from local
@@ -167,7 +180,8 @@ extension Worker {
     /// client accepts them.
     private func walkPage(_ task: ReplayTask, _ session: SessionHandle, _ visitsLeft: inout Int) {
         let room = replayRoom(session) - replays.requestedCount(session)
-        guard room > 0, let home = host.home(of: .retain, at: task.position.key),
+        guard room > 0, !waitsForMemory(task, session),
+            let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
         else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
@@ -192,6 +206,13 @@ extension Worker {
                 && session.pointee.windows.queue.isEmpty && !session.pointee.isOutputFull
         }
         visitsLeft -= Int(machine.metrics.walkVisits &- visitsBefore)
+        if page.bytes >= StorageReads.bytesMin {
+            visitsLeft -=
+                page.bytes * WorkerLimits.replayVisitsPerTurn / WorkerLimits.storageReadBytesMax
+            replays.sizes.record(
+                page.bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant,
+                now: now)
+        }
         guard session.pointee.phase == .live else { return }
         meterMatches(page, session)
         task.left -= page.messages
@@ -293,6 +314,8 @@ extension Worker {
             guard session.pointee.phase == .live else { return }
         }
         let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
+        replays.sizes.record(
+            bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant, now: now)
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
         // Let the other replays go first, so that each learns the version of its range early.
@@ -379,7 +402,10 @@ extension Worker {
         _ record: UnsafeRawBufferPointer, _ version: UInt64, _ task: ReplayTask,
         _ session: SessionHandle
     ) {
-        var message = Message(record: record, tenant: session.pointee.tenant)
+        let tenant = session.pointee.tenant
+        let shared = record.count < WorkerLimits.sharedPayloadMin ? nil : share(record, tenant)
+        defer { shared?.block.release() }
+        var message = Message(record: record, tenant: tenant, block: shared?.block)
         let delivery = Delivery(
             qos: min(message.qos, task.maximumQoS), retain: true,
             subscriptionIDs: SubscriptionIDs(one: task.subscriptionID))
@@ -390,8 +416,16 @@ extension Worker {
             if stored.depthEstimate.messages == 0 { stored.replayed = ReplayedCopies() }
             let topic = hash.hash(message.topicName)
             stored.replayed.begin(topic, version: version)
-            let copy = ReplayedCopy(task: task, topic: topic, size: message.record().count)
-            storeReplayed(&message, delivery, copy, stored, session)
+            let block = message.record()
+            let copy = ReplayedCopy(
+                task: task, topic: topic, size: block.count, qos: delivery.qos, tenant: tenant,
+                clientID: session.pointee.clientID, incarnation: stored.incarnation)
+            stored.depthEstimate.add(copy.size)
+            task.inserting += 1
+            if shared?.isKnown == true {
+                return replays.shared.add(copy, of: block, &timers, now: now)
+            }
+            storeReplayed(block, for: [copy])
         } else {
             var delivery = delivery
             delivery.isReplay = true
@@ -445,33 +479,32 @@ extension Worker {
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
-    /// Inserts a replayed message into the session's own queue, so that it survives a disconnect.
-    private func storeReplayed(
-        _ message: inout Message, _ delivery: Delivery, _ copy: ReplayedCopy, _ stored: StoredState,
-        _ session: SessionHandle
-    ) {
-        let task = copy.task
-        stored.depthEstimate.add(copy.size)
-        let options = DeliveryOptions(qos: delivery.qos.rawValue, retain: true)
+    /// Inserts a replayed message into the sessions' own queues, so that it survives a disconnect.
+    func storeReplayed(_ record: SharedBlock, for copies: [ReplayedCopy]) {
+        let tenant = copies[0].tenant
+        let message = Message(record: record.bytes, tenant: tenant, block: record)
         inserts.begin(
-            tenant: tenants.name(of: session.pointee.tenant), source: nil,
-            expiry: message.remainingSeconds(messageTime),
-            terms: insertTerms(session.pointee.tenant))
-        let receiver = StoredReceiver(
-            clientID: session.pointee.names.clientID, incarnation: stored.incarnation,
-            maximumQoS: delivery.qos,
-            retainAsPublished: true,
-            subscriptionIDs: task.subscriptionID == 0 ? [] : [task.subscriptionID])
-        inserts.add(receiver, options, message, by: client)
+            tenant: tenants.name(of: tenant), source: nil,
+            expiry: message.remainingSeconds(messageTime), terms: insertTerms(tenant))
+        var byBatch: [ObjectIdentifier: [ReplayedCopy]] = [:]
+        for copy in copies {
+            copy.clientID.withUnsafeBytes { clientID in
+                let identifier = copy.task.subscriptionID
+                let receiver = StoredReceiver(
+                    clientID: clientID, incarnation: copy.incarnation, maximumQoS: copy.qos,
+                    retainAsPublished: true, subscriptionIDs: identifier == 0 ? [] : [identifier])
+                let batch = inserts.add(
+                    receiver, DeliveryOptions(qos: copy.qos.rawValue, retain: true), message,
+                    by: client)
+                if copies.count > 1 { byBatch[batch, default: []].append(copy) }
+            }
+        }
         inserts.forEach { batch in
-            let insert = InsertTask(
-                tracker: nil, tenant: session.pointee.tenant, receivers: batch.receivers)
-            insert.replay = copy
-            if propose(batch, insert) {
-                task.inserting += 1
-            } else {
-                stored.depthEstimate.refuse(copy.size, isFull: false)
-                insertFailed(insert, .refused(.implementationSpecificError))
+            let insert = InsertTask(tracker: nil, tenant: tenant, receivers: batch.receivers)
+            insert.replay = byBatch[ObjectIdentifier(batch)] ?? copies
+            // `mayStore` has admitted each of the copies.
+            if !propose(batch, insert, mayExceedLimits: true) {
+                operations.refusedInserts.append(insert)
             }
         }
     }

@@ -37,6 +37,11 @@ extension Worker {
     private func commitRetained(
         _ message: inout Message, _ task: RetainTask, after previous: RetainTask?
     ) {
+        if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
+            // The range may have forgotten the outbox, and would then replace a newer message.
+            MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
+            return advanceRetained(task, .ready)
+        }
         let tenant = tenants.name(of: message.tenant)
         let topic = [UInt8](message.topicName)
         let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)

@@ -163,9 +163,10 @@ extension RoutePlan {
         return members[Int(group.firstMember) + position]
     }
 
-    /// Whether one client could get messages of this plan through different `$share` groups.
-    var hasSeveralUnorderedGroups: Bool {
-        groups.count > 1 && groups.indices.count { !groups[$0].isOrdered } > 1
+    func tag(of member: PlanMember) -> MemberTag {
+        member.isStored
+            ? MemberTag(storedClientID: [UInt8](string(member.clientID)))
+            : MemberTag(member.address, slot: FilterToken(member.token).slot)
     }
 
     /// The client ID under which the group's inbox is stored.

@@ -363,6 +363,20 @@ final class ShareState {
         return memberships
     }
 
+    /// Whether a sent message is still held for its group.
+    func isKept(_ sequence: UInt64) -> Bool {
+        var (low, high) = (runHead, runs.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if runs[middle].first + UInt64(runs[middle].count) <= sequence {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return flights[sequence] != nil || low < runs.count && runs[low].first <= sequence
+    }
+
     func append(_ run: SharedInFlightBatch) {
         runs.append(run)
         runBytes += run.block.count

@@ -286,6 +286,13 @@ extension Worker {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
+        if sendBuffer.versions.active >= .budgets,
+            InboxKeys.isOrderedGroup(membership.group.clientID)
+        {
+            message.tag =
+                membership.slot.map { MemberTag(address, slot: $0) }
+                ?? MemberTag(storedClientID: membership.clientID)
+        }
         guard credit == 0 else { return sendGroupCredit(message) }
         membership.finalCredit = message
         sendFinalCredit(of: membership)
@@ -400,7 +407,7 @@ extension Worker {
     ) {
         guard canSendNow(session) else {
             flight.record.retain()
-            tenants.countMemory(flight.record.count, session.pointee.tenant)
+            output.memory.recordEnqueued(flight.record, session.pointee.tenant)
             session.pointee.windows.enqueue(
                 QueuedMessage(
                     record: flight.record, qos: delivery.qos, retain: delivery.retain,

@@ -84,7 +84,7 @@ extension Worker {
         let lease = GroupLease(
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
-            record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
+            record: entry.record.withUnsafeBytes { self.share($0, session.pointee.tenant).block })
         if published == .exactlyOnce, share.memberships.count > 1 {
             share.orderedLeases.append(lease)
         }
@@ -184,9 +184,9 @@ extension Worker {
     /// group's later messages go to other members.
     func transfer(_ lease: GroupLease, _ incarnation: UInt64) {
         let membership = lease.membership
-        let group = membership.group.clientID.withUnsafeBytes { BucketHash.hash($0) }
         let source = OutboxSource(
-            identity: group &+ lease.sequence &* 0x9E37_79B9_7F4A_7C15,
+            identity: PendingSources.identity(
+                ofEntry: lease.sequence, inGroup: membership.group.clientID),
             origin: lease.incarnation, sequence: 1)
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)

@@ -36,7 +36,10 @@ extension Worker {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        if member.isStored {
+        if origin.mayRepeat(message.qos), sendBuffer.versions.active >= .budgets {
+            storeForGroup(
+                &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
+        } else if member.isStored {
             storeForMember(&message, member, of: group, plan, origin, &progress)
         } else if cluster.isLost(member.address.node) {
             storeForGroup(&message, plan, group, &progress)
@@ -202,14 +205,14 @@ extension Worker {
     /// Stores a message in the group's inbox, whose leader finds a member that has room.
     func storeForGroup(
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
-        _ progress: inout FanOutProgress, round: GroupDiversion.Round? = nil
+        _ progress: inout FanOutProgress, round: GroupDiversion.Round? = nil, tag: MemberTag = .none
     ) {
         let source = if case .group(let task) = origin { task.source } else { origin.outboxSource }
         groupID.withUnsafeBytes { id in
             // Each member applies its own maximum QoS, subscription identifier and retain option.
             let receiver = StoredReceiver(
                 clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
-                subscriptionIDs: [])
+                subscriptionIDs: tag == .none ? [] : [tag.rawValue])
             storeShared(&message, receiver, source, &progress, round: round)
         }
     }

@@ -57,6 +57,8 @@ enum Operation {
     indirect case isolation(IsolationQuery)
     /// Proposes a command that an inbox leader on this worker wants appended to its log.
     indirect case leaderCommand(LeaderCommandMessage)
+    /// Queries one range for the `SourceSurvey`.
+    case sourceSurvey
     /// A query whose response is ignored.
     case responseIgnored
     /// Changes the limits of a persistent session's queue.
@@ -171,8 +173,8 @@ final class InsertTask {
     let tracker: TrackerRef?
     let tenant: TenantSlot
     let receivers: ReceiverNames
-    /// Set if the insert replays a retained message.
-    var replay: ReplayedCopy?
+    /// If the insert replays a retained message, the copy of each receiver.
+    var replay: [ReplayedCopy]?
     /// Set if the insert transfers a leased message from a shared group to a member's inbox.
     var lease: GroupLease?
     /// The message to return to the shared group if the member's session has ended.

@@ -117,12 +117,12 @@ extension Worker {
         case .ownQueueProgress(let ref):
             withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
         case .isolation(let query): handleIsolationResponse(query, isDone ? result.array : nil)
+        case .sourceSurvey: survey.receive(isDone ? result.array : [])
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
-        case .flappingBan(let report):
-            if completion.status == .done { flapping.banProposed(report, result) }
+        case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .departure(let task): departed(task, isDone: isDone)

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import Policy
 
 /// How far a tenant's queues may still grow. Space is divided in two steps by the same rule: a
 /// consumer may hold `factor` times the space that is left, so the largest stop growing first.
@@ -21,6 +22,9 @@ package struct BacklogAllowance: Equatable {
     /// The size up to which one of the tenant's queues may grow.
     package let queueBytesMax: UInt64
     package let level: TenantStorageLevel
+    /// The bytes that the tenant may still add.
+    private let room: Int
+    private let isLimitedByQuota: Bool
 
     /// `used` is the tenant's stored bytes. A `quota` of 0 is unlimited.
     package init(used: Int, quota: Int, _ space: NodeLoad.QueueSpace) {
@@ -28,7 +32,9 @@ package struct BacklogAllowance: Equatable {
         let guaranteed = min(space.budget / Self.guaranteedDivisor, Self.guaranteedBytesMax)
         // What the tenant adds also reduces what is left.
         var room = max((Self.factor * left - used) / (Self.factor + 1), guaranteed - used)
-        if quota > 0 { room = min(room, quota - used) }
+        isLimitedByQuota = quota > 0 && quota - used <= room
+        if isLimitedByQuota { room = quota - used }
+        self.room = room
         queueBytesMax = UInt64(max(room, 0) * Self.factor)
         guard room <= 0 else {
             level = .withinLimit
@@ -37,6 +43,22 @@ package struct BacklogAllowance: Equatable {
         let exceedsQuota = quota > 0 && used - quota >= quota / 4
         let exceedsShare = used >= max(Self.refusalFactor * left, guaranteed + guaranteed / 4)
         level = exceedsQuota || exceedsShare ? .beyondLimit : .atLimit
+    }
+
+    /// Whether a message of `size` bytes fits for all its receivers. Each command stores one copy.
+    func fits(size: Int, receivers: Int, commands: Int) -> Bool {
+        size * min(commands, receivers) + receivers * min(size, InboxLimits.sharedEntryBytes)
+            <= room
+    }
+
+    /// Names the limit that stops the tenant's queues first.
+    var cause: EventCause {
+        isLimitedByQuota
+            ? EventCause(
+                "the tenant's quota has too little space for the queued messages",
+                "TotalPersistentSessionSpaceBytes")
+            : EventCause(
+                DropReason.queueBudget.cause.text, "limits.queuedBytes", "limits.diskReserve")
     }
 
     /// The level that a command or query may carry in this cluster version.

@@ -1,5 +1,6 @@
 import Base
 import KV
+import NodeAPI
 import Policy
 
 /// The tenants that one worker has served: their slots, settings and quota accounts.
@@ -16,12 +17,8 @@ struct TenantRegistry: ~Copyable {
     private let gate: ResourceGate
     /// The usage that this worker's range replicas have counted since `publishUsage`.
     private let ledger: UsageLedger
-    /// The change of session memory since `publishUsage`, in bytes by slot.
-    private var memoryChanges: [Int] = []
-    private var slotsWithMemoryChanges: [TenantSlot] = []
-    /// The bytes in the queues of this worker's transient sessions.
-    private(set) var queuedBytes = 0
     private var settingChangesSeen: UInt64 = 0
+    private var debugged: Set<TenantSlot> = []
     /// Whether any tenant is in debug mode. Per-message events are built only then.
     private(set) var isAnyDebugged = false {
         didSet { isAnyObserved = isAnyDebugged || !watched.isEmpty }
@@ -67,7 +64,8 @@ struct TenantRegistry: ~Copyable {
         guard let slot = found else { return nil }
         if Int(slot.index) == names.count {
             names.append(Array(name.text.utf8))
-            isAnyDebugged = isAnyDebugged || isDebugged(slot)
+            if isDebugged(slot) { debugged.insert(slot) }
+            isAnyDebugged = !debugged.isEmpty
         }
         return slot
     }
@@ -89,6 +87,18 @@ struct TenantRegistry: ~Copyable {
     /// Whether a slot is available. Half of the slots are reserved for configured tenants.
     func hasRoom(for name: TenantName) -> Bool {
         cache.hasRoom(for: name, isKnown: store.isKnown(name))
+    }
+
+    /// All slots. If not all can have a label, connected tenants come first, and then the newest.
+    var slotsForMetrics: [Int32] {
+        guard count > NodeRequestLimits.tenantsInMetrics else { return Array(0..<Int32(count)) }
+        var (present, departed): ([Int32], [Int32]) = ([], [])
+        for index in 0..<Int32(count) {
+            let isPresent =
+                index == 0 || cache[TenantSlot(index)].pointee.account.used(.totalConnections) > 0
+            if isPresent { present.append(index) } else { departed.append(index) }
+        }
+        return present + departed.reversed()
     }
 
     func totals(of metrics: borrowing EventMetrics) -> EventTotals { metrics.snapshot(cache) }
@@ -122,8 +132,12 @@ struct TenantRegistry: ~Copyable {
     /// Copies the newest settings into the records. Returns the tenants whose settings differ.
     mutating func refreshSettings() -> [TenantSlot] {
         let store = store
-        let changed = cache.refresh(epoch: store.epoch) { store.settings(for: $0) }
-        isAnyDebugged = (0..<count).contains { isDebugged(TenantSlot(Int32($0))) }
+        let epoch = store.epoch
+        let changed = cache.refresh(epoch: epoch, tenants: store.changed(since: cache.epoch)) {
+            store.settings(for: $0)
+        }
+        debugged = debugged.union(changed).filter { isDebugged($0) }
+        isAnyDebugged = !debugged.isEmpty
         return changed
     }
 
@@ -180,13 +194,12 @@ struct TenantRegistry: ~Copyable {
         return nil
     }
 
-    /// Returns what `takeConnection` took, and the memory of the session's queue.
-    mutating func giveBackConnection(_ session: SessionHandle) {
+    /// Returns what `takeConnection` took.
+    func giveBackConnection(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
         giveBack(.totalConnections, 1, session.pointee.tenant)
-        countMemory(-session.pointee.windows.queue.byteCount, session.pointee.tenant)
-        changeMemory(by: -Self.fixedBytes(session), session.pointee.tenant)
+        giveBack(.totalSessionMemoryBytes, Self.fixedBytes(session), session.pointee.tenant)
     }
 
     /// The memory of a session without its queue. It does not change after CONNECT.
@@ -197,26 +210,18 @@ struct TenantRegistry: ~Copyable {
 
     // MARK: Usage
 
-    /// Records that a session's queue has grown by `amount` bytes, which may be negative.
-    mutating func countMemory(_ amount: Int, _ slot: TenantSlot) {
-        queuedBytes &+= amount
-        if amount != 0 { changeMemory(by: amount, slot) }
+    func memoryVerdict(_ slot: TenantSlot, _ shares: MemoryShares) -> MemoryShares.Verdict {
+        let record = cache[slot]
+        return shares.verdict(
+            buffered: record.pointee.account.bufferedBytes,
+            used: record.pointee.account.used(.totalSessionMemoryBytes),
+            quota: record.pointee.settings.totalSessionMemoryBytes)
     }
 
-    /// The shared account is updated only once per turn.
-    private mutating func changeMemory(by amount: Int, _ slot: TenantSlot) {
-        let index = Int(slot.index)
-        while memoryChanges.count <= index { memoryChanges.append(0) }
-        if memoryChanges[index] == 0 { slotsWithMemoryChanges.append(slot) }
-        memoryChanges[index] += amount
-    }
-
-    var hasUnpublishedUsage: Bool { !slotsWithMemoryChanges.isEmpty || !ledger.isUnchanged }
+    var hasUnpublishedUsage: Bool { !ledger.isUnchanged }
 
     /// Adds this turn's changes to the accounts that all workers share.
     mutating func publishUsage(to nodeLoad: NodeLoad) {
-        if !slotsWithMemoryChanges.isEmpty { publishMemory() }
-        guard !ledger.isUnchanged else { return }
         ledger.drain { name, changes in
             nodeLoad.addQueuedBytes(changes.storedBytes)
             guard let name = name.withRawSpan({ TenantName(bytes: $0) }) else { return }
@@ -228,14 +233,5 @@ struct TenantRegistry: ~Copyable {
             account.adjust(.totalRetainTopics, by: changes.retainedTopics)
             account.adjust(.totalRetainMessageSpaceBytes, by: changes.retainedBytes)
         }
-    }
-
-    private mutating func publishMemory() {
-        for slot in slotsWithMemoryChanges {
-            let amount = memoryChanges[Int(slot.index)]
-            memoryChanges[Int(slot.index)] = 0
-            cache[slot].pointee.account.adjust(.totalSessionMemoryBytes, by: amount)
-        }
-        slotsWithMemoryChanges.removeAll(keepingCapacity: true)
     }
 }

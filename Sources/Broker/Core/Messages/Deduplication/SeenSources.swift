@@ -1,3 +1,4 @@
+import Inbox
 import KV
 
 /// Deduplicates outbox messages for this worker's online sessions by tracking the newest sequence
@@ -13,8 +14,7 @@ import KV
 /// worker the first time. A client that has subscribed since must not get it after messages that
 /// were published later.
 ///
-/// Outboxes are tracked in two generations of limited size. When the young generation is full, it
-/// replaces the old one. That is enough because a duplicate arrives within seconds.
+/// An outbox is forgotten only after a `SourceSurvey` has found that it has no pending entry.
 package struct SeenSources {
     /// Each incarnation of an outbox has a different origin and restarts its sequence numbers.
     private struct Outbox: Hashable {
@@ -27,7 +27,10 @@ package struct SeenSources {
 
     private let generationMax: Int
     private var young: Marks = [:]
+    /// The marks from before the running survey.
     private var old: Marks = [:]
+    /// Whether so many marks have been added that a survey should begin.
+    package private(set) var wantsSurvey = false
 
     package init(generationMax: Int) { self.generationMax = generationMax }
 
@@ -45,11 +48,19 @@ package struct SeenSources {
         if let newest = young[outbox] ?? old[outbox], source.sequence <= newest {
             return false
         }
-        if young[outbox] == nil, young.count >= generationMax {
-            old = young
-            young = [:]
-        }
         young[outbox] = source.sequence
+        if young.count >= generationMax, old.isEmpty { wantsSurvey = true }
         return true
+    }
+
+    package mutating func beginSurvey() { (old, young, wantsSurvey) = (young, [:], false) }
+
+    /// Forgets the outboxes that were last seen before `beginSurvey`, unless they are pending.
+    package mutating func endSurvey(_ pending: PendingSources) {
+        for (outbox, newest) in old
+        where pending.mayContain(identity: outbox.identity, origin: outbox.origin) {
+            young[outbox] = young[outbox] ?? newest
+        }
+        old = [:]
     }
 }

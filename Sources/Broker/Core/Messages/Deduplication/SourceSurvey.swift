@@ -1,0 +1,77 @@
+import Base
+import Inbox
+
+/// Finds out which outboxes of the cluster have pending entries, so that the marks of all others
+/// can be forgotten.
+///
+/// ```
+///   requests ──> query each inbox range in turn ──> grace period ──> forget
+/// ```
+/// A survey serves only the requests from before its start. Owned by one worker. It holds at most
+/// one request for each queue.
+final class SourceSurvey {
+    private struct Requests {
+        var queues: [ForgetSourcesCommand] = []
+        var names: Set<SessionName> = []
+        var hasSeenSources = false
+    }
+
+    @OwningWorker var worker: Worker
+    private var waiting = Requests()
+    /// Nil between surveys.
+    private var served: Requests?
+    private var pending = PendingSources()
+    /// The start of the next range to query; nil once all have responded.
+    private var nextBucket: UInt16?
+
+    func add(_ request: ForgetSourcesCommand) {
+        if waiting.names.insert(request.session).inserted { waiting.queues.append(request) }
+        beginIfIdle()
+    }
+
+    func addSeenSources() {
+        worker.seenSources.beginSurvey()
+        waiting.hasSeenSources = true
+        beginIfIdle()
+    }
+
+    private func beginIfIdle() {
+        guard served == nil, waiting.hasSeenSources || !waiting.queues.isEmpty else { return }
+        (served, waiting, pending) = (waiting, Requests(), PendingSources())
+        // Older nodes do not know the query, so only the grace period protects the marks then.
+        advance(to: worker.sendBuffer.versions.active >= .budgets ? 0 : nil)
+    }
+
+    private func advance(to bucket: UInt16?) {
+        nextBucket = bucket
+        guard let bucket else {
+            return wake(after: worker.options.fanOut.deduplication.gracePeriod)
+        }
+        let (key, query) = (InboxKeys.bucketStart(bucket), InboxQuery.pendingSources.encoded)
+        if worker.isDraining || !worker.sendQuery(.inbox, key, .sourceSurvey, query) { receive([]) }
+    }
+
+    /// `response` is empty if the query has failed.
+    func receive(_ response: [UInt8]) {
+        guard let (sources, endBucket) = PendingSources.decode(response: response) else {
+            return wake(after: .seconds(1))
+        }
+        pending.formUnion(sources)
+        advance(to: endBucket == 0 ? nil : endBucket)
+    }
+
+    func timerFired() {
+        guard nextBucket == nil else { return advance(to: nextBucket) }
+        if let request = served?.queues.popLast() {
+            worker.propose(request.message(with: pending))
+            return wake(after: WorkerLimits.sliceInterval)
+        }
+        if served.take()?.hasSeenSources == true { worker.seenSources.endSurvey(pending) }
+        beginIfIdle()
+    }
+
+    private func wake(after span: Duration) {
+        let due = worker.now + span
+        _ = worker.timers.schedule(at: due, token: 0, kind: TimerKind.sourceSurvey.rawValue)
+    }
+}

@@ -1,0 +1,30 @@
+import Base
+import Inbox
+
+/// A pushed entry that its client cannot take yet.
+struct WaitingPush {
+    let sequence: UInt64
+    let flags: PushFlags
+    private let subscriptionIDs: [UInt32]
+    /// Nil once the entry has been removed from its list.
+    var record: HeldRecord?
+
+    init(_ entry: PushedEntry, _ record: HeldRecord) {
+        (sequence, flags, subscriptionIDs) = (
+            entry.sequence, entry.flags, Array(entry.subscriptionIDs)
+        )
+        self.record = record
+    }
+
+    /// Calls `body` with a view that is valid during the call.
+    func withView(_ body: (PushedEntry, SharedBlock) -> Void) {
+        guard let block = record?.block else { return }
+        subscriptionIDs.withUnsafeBufferPointer {
+            body(
+                PushedEntry(
+                    sequence: sequence, record: block.bytes, subscriptionIDs: $0, flags: flags),
+                block)
+        }
+        withExtendedLifetime(record) {}
+    }
+}

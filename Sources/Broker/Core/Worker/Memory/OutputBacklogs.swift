@@ -1,0 +1,103 @@
+import Base
+import MQTT
+
+/// The connections of one worker that have unsent output, and what is charged for each.
+///
+/// A write charges an upper bound. The review replaces it by the port's count, and removes the
+/// connections that have caught up. Owned by the `OutputWriter`; at most one entry per connection.
+struct OutputBacklogs {
+    /// One connection's unsent output.
+    struct Entry {
+        let session: SessionHandle
+        var charged = 0
+        var unsent = 0
+        /// Whether the last review found the output waiting for the client.
+        var isStalled = false
+        /// Since when the client has read nothing; nil until the next review.
+        var idleSince: Instant?
+        /// A sample of the latest packets: their size, and the QoS 0 messages among them.
+        var sampledBytes = 0
+        var sampledQoS0 = 0
+
+        /// The QoS 0 messages in the output. It may be encrypted, so the sample decides.
+        var unsentQoS0: Int {
+            isStalled && sampledBytes > 0
+                ? (unsent * sampledQoS0 + sampledBytes - 1) / sampledBytes : 0
+        }
+    }
+
+    /// Output below this size is part of a connection's fixed cost.
+    static var bytesMin: Int { 4 << 10 }
+    private static var sampledPerWrite: Int { 4 }
+
+    private var entries: [Entry] = []
+    /// By session index: the position in `entries` plus one, or 0.
+    private var positions: [Int32] = []
+    private var nextReviewed = 0
+
+    var count: Int { entries.count }
+
+    private func position(of session: SessionHandle) -> Int? {
+        let index = Int(session.index)
+        return index < positions.count && positions[index] > 0 ? Int(positions[index]) - 1 : nil
+    }
+
+    /// Records that `packets` follow `before` unsent bytes. Returns the change of the charge.
+    mutating func wrote(
+        _ packets: UnsafeRawBufferPointer, shared: Int, before: Int, _ session: SessionHandle
+    ) -> Int {
+        let at = position(of: session) ?? add(session)
+        var entry = entries[at]
+        let charged = entry.charged
+        if before < entry.unsent { entry.idleSince = nil }
+        entry.unsent = before + packets.count + shared
+        entry.charged = min(charged, before) + packets.count + 1
+        if entry.sampledBytes > entry.unsent, entry.sampledBytes > 1 << 24 {
+            (entry.sampledBytes, entry.sampledQoS0) = (0, 0)
+        }
+        var offset = 0
+        for _ in 0..<Self.sampledPerWrite where offset < packets.count {
+            if packets[offset] & 0xF6 == 0x30 { entry.sampledQoS0 += 1 }
+            let frame = FixedHeader.decode(
+                RawSpan(_unsafeBytes: packets), offset: offset, maximumPacketSize: .max)
+            offset =
+                if case .frame(let header) = frame { offset + header.totalSize } else {
+                    packets.count + shared
+                }
+        }
+        entry.sampledBytes += offset
+        entries[at] = entry
+        return entry.charged - charged
+    }
+
+    private mutating func add(_ session: SessionHandle) -> Int {
+        while positions.count <= session.index { positions.append(0) }
+        entries.append(Entry(session: session))
+        positions[Int(session.index)] = Int32(entries.count)
+        return entries.count - 1
+    }
+
+    /// Returns the connections in rotation. There must be one.
+    mutating func nextToReview() -> SessionHandle {
+        nextReviewed = (nextReviewed > 0 ? min(nextReviewed, entries.count) : entries.count) - 1
+        return entries[nextReviewed].session
+    }
+
+    /// Records the port's counts for a stalled connection. Returns the change of the charge.
+    mutating func recordStalled(_ session: SessionHandle, held: Int, unsent: Int, now: Instant) -> (
+        change: Int, stall: Duration
+    ) {
+        guard let at = position(of: session) else { return (0, .zero) }
+        let since = unsent < entries[at].unsent ? now : entries[at].idleSince ?? now
+        (entries[at].isStalled, entries[at].unsent, entries[at].idleSince) = (true, unsent, since)
+        return (held - exchange(&entries[at].charged, with: held), now - since)
+    }
+
+    mutating func remove(_ session: SessionHandle) -> Entry? {
+        guard let at = position(of: session) else { return nil }
+        entries.swapAt(at, entries.count - 1)
+        positions[Int(entries[at].session.index)] = Int32(at + 1)
+        positions[Int(session.index)] = 0
+        return entries.removeLast()
+    }
+}

@@ -1,0 +1,47 @@
+import Base
+import KV
+
+/// Lets the readers of a large stored message share one copy, although each reads it by itself.
+///
+/// Owned by one worker. It holds a reference to at most `countMax` records, and `purge` drops those
+/// that nobody else holds.
+struct SharedRecords: ~Copyable {
+    private static var countMax: Int { 8_192 }
+    private static var unpurgedBytesMax: Int { 4 << 20 }
+    /// A record's head has its tenant, topic and time, so a sample tells records apart.
+    private static var sampleBytes: Int { 512 }
+
+    private var blocks: [UInt64: SharedBlock] = [:]
+    private var unpurgedBytes = 0
+
+    deinit { for block in blocks.values { block.release() } }
+
+    /// Returns a block with these bytes. The caller owns one reference.
+    mutating func block(for record: UnsafeRawBufferPointer, _ hash: TableHash) -> (
+        block: SharedBlock, isKnown: Bool
+    ) {
+        let head = hash.hash(UnsafeRawBufferPointer(rebasing: record.prefix(Self.sampleBytes)))
+        let key = hash.hash(
+            UnsafeRawBufferPointer(rebasing: record.suffix(Self.sampleBytes)), salt: head)
+        if let known = blocks[key], KeyOrder.compare(known.bytes, record) == 0 {
+            known.retain()
+            return (known, true)
+        }
+        if unpurgedBytes > Self.unpurgedBytesMax { purge() }
+        unpurgedBytes += record.count
+        let block = SharedBlock.copy(of: record)
+        if blocks.count < Self.countMax {
+            block.retain()
+            blocks.updateValue(block, forKey: key)?.release()
+        }
+        return (block, false)
+    }
+
+    mutating func purge() {
+        unpurgedBytes = 0
+        for (key, block) in blocks where block.references == 1 {
+            blocks[key] = nil
+            block.release()
+        }
+    }
+}

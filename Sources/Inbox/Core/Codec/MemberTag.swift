@@ -1,0 +1,37 @@
+import Base
+
+/// Names the member of an ordered group that a queued message is for.
+///
+/// From `ClusterVersion.budgets` on, QoS 2 from an outbox passes through the group's queue, which
+/// deduplicates it. The publisher's worker still chooses the member, as for any other message.
+package struct MemberTag: Hashable, Sendable {
+    /// A hash, whose lowest two bits are 1 for a clean session and 2 for a persistent one.
+    package let rawValue: UInt32
+
+    /// Any member may get the message.
+    package static var none: MemberTag { MemberTag(rawValue: 0) }
+
+    var isStored: Bool { rawValue & 3 == 2 }
+}
+
+extension MemberTag {
+    package init(storedClientID: [UInt8]) {
+        rawValue = UInt32(truncatingIfNeeded: BucketHash.hash(storedClientID)) << 2 | 2
+    }
+
+    /// `slot` is that of the member's subscription in its worker's filter table.
+    package init(_ address: WorkerAddress, slot: UInt32) {
+        let worker = (address.node.rawValue &* 65_537 &+ UInt64(address.worker.rawValue))
+        rawValue = (UInt32((worker &* 0x9E37_79B9_7F4A_7C15) >> 32) &+ slot) << 2 | 1
+    }
+
+    /// The tag of a persistent member. A `GroupMemberName` does not tell that of a clean one.
+    init(memberName name: [UInt8]) {
+        self = name.first == 1 ? MemberTag(storedClientID: Array(name.dropFirst(9))) : .none
+    }
+
+    /// Reads the subscription IDs of a group's entry.
+    init(subscriptionIDs ids: UnsafeRawBufferPointer) {
+        rawValue = ids.count == 4 ? UInt32(bigEndian: ids.loadUnaligned(as: UInt32.self)) : 0
+    }
+}
