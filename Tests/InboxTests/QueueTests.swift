@@ -319,7 +319,11 @@ struct QueueTests {
         let command = InboxCommand.insert(
             InsertCommand(
                 tenant: InboxHarness.tenant,
-                messages: [.init(record: record, receivers: receivers)]))
+                messages: receivers.map { .init(record: record, receivers: [$0]) }))
+        let shared = InsertCommand(
+            tenant: InboxHarness.tenant, messages: [.init(record: record, receivers: receivers)])
+        host.send(.inboxUnlogged) { InboxCommand.insert(shared).encode(into: &$0) }
+        #expect(host.takePushes().count == room + 4, "one copy serves all receivers")
         for _ in 0..<2 {
             host.send(.inboxUnlogged) { command.encode(into: &$0) }
             #expect(host.takePushes().count == room)

@@ -59,7 +59,9 @@ struct SettingTests {
 
     @Test("every field of the struct has a row")
     func everyFieldHasRow() {
-        #expect(Mirror(reflecting: TenantSettings()).children.count == SettingTable.rows.count)
+        let derived = ["isQueueLengthSet", "isQueueSizeSet"]
+        let fields = Mirror(reflecting: TenantSettings()).children.compactMap(\.label)
+        #expect(fields.count { !derived.contains($0) } == SettingTable.rows.count)
         #expect(Set(SettingTable.rows.map(\.number)).count == SettingTable.rows.count)
     }
 

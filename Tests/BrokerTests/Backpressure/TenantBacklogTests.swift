@@ -54,7 +54,7 @@ struct TenantBacklogTests {
         let named = rig.rig.events.filter { kinds.contains($0.event.kind) }.map {
             $0.cause?.options
         }
-        #expect(Set(named) == [["TotalPersistentSessionSpaceBytes"]])
+        #expect(Set(named) == [["TotalPersistentSessionSpaceBytes=200000"]])
         #expect(rig.publish(publisher, "all", String(repeating: padding, count: 20)) == "0x0")
         #expect(rig.used(.totalPersistentSessionSpaceBytes) < Self.quota)
     }

@@ -38,7 +38,7 @@ struct MemoryAccountTests {
         let account = rig.rig.accounts.account(of: .standard)
         let publisher = rig.connect("publisher")
         let image = String(repeating: "x", count: 100_000)
-        if isRetained { #expect(rig.publish(publisher, "image", image, retain: true) == "0x0") }
+        if isRetained { #expect(rig.publish(publisher, "image", image, retain: true) == "0x10") }
         let devices = (0..<20).map { _ in rig.connect { $0.properties.receiveMaximum = 1 } }
         for device in devices {
             device.acknowledges = false

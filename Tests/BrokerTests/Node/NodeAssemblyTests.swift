@@ -30,7 +30,7 @@ struct NodeAssemblyTests {
             if failsToStart { throw NodeStartError(isInConfiguration: false, description: "busy") }
         }
 
-        func nodeStarted(_ node: NodeHandle) { record("nodeStarted") }
+        func nodeStarted() { record("nodeStarted") }
 
         func reload(_ configuration: Configuration) throws -> ServiceReload {
             record("reload")

@@ -215,7 +215,7 @@ struct DropTests {
         publisher.expectResponses(.puback(0), .puback(0), .puback(0), .puback(0))
         receiver.send([0xE0, 0])
         receiver.expectResponses(.closed)
-        #expect(node.drops(.sessionClosed) == 3, "one had been sent")
+        #expect(node.drops(.sessionClosed) == 4, "three queued, and one unconfirmed")
     }
 
     @Test(

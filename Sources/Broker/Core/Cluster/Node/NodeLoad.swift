@@ -50,6 +50,8 @@ package final class NodeLoad: Sendable {
         case otherMemory
         case workersWithCause
         case readsWaitedAt
+        /// The further measurements for which `MemoryShares.hadCause` holds.
+        case sparedMeasurements
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -229,10 +231,15 @@ package final class NodeLoad: Sendable {
     }
 
     package func shares(_ limits: NodeLimits) -> MemoryShares {
-        MemoryShares(
+        var shares = MemoryShares(
             limits, buffered: signed(.bufferedBytes), squares: signed(.bufferedSquares),
             other: signed(.otherMemory), measured: pressure)
+        shares.hadCause = signed(.sparedMeasurements) > 0
+        return shares
     }
+
+    /// Under pressure, this many measurements take longer than the return of freed memory.
+    func recordCause() { cells.publish(Cell.sparedMeasurements.rawValue, 30) }
 
     private func signed(_ cell: Cell) -> Int {
         max(Int(truncatingIfNeeded: cells.load(cell.rawValue)), 0)
@@ -241,6 +248,8 @@ package final class NodeLoad: Sendable {
     /// Records a measurement of memory use and returns the previous pressure level.
     package func measured(_ used: Int, _ limits: NodeLimits) -> MemoryPressure {
         let before = pressure
+        cells.publish(
+            Cell.sparedMeasurements.rawValue, UInt64(max(signed(.sparedMeasurements) - 1, 0)))
         cells.publish(Cell.otherMemory.rawValue, UInt64(max(0, used - signed(.bufferedBytes))))
         cells.publish(Cell.memory.rawValue, UInt64(max(0, used)))
         cells.publish(

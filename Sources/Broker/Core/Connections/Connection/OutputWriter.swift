@@ -102,9 +102,10 @@ struct OutputWriter: ~Copyable {
             tracer.sent(bytes, shared: shared, session)
         }
         sent.count(written &+ sharedCount, session)
-        if cursor.pointee.before &+ written >= OutputBacklogs.bytesMin || isShared {
-            recordBacklog(cursor.pointee, shared: sharedCount, session)
-        }
+        let isBacklog =
+            (cursor.pointee.before &+ written >= OutputBacklogs.bytesMin || isShared)
+            && session.pointee.phase == .live
+        if isBacklog { recordBacklog(cursor.pointee, shared: sharedCount, session) }
         if session.pointee.flags.contains(.writeWatched) {
             writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
         }
@@ -113,6 +114,7 @@ struct OutputWriter: ~Copyable {
                 session.pointee.connection, cursor.pointee.position - written, written,
                 sharedCount: sharedCount)
         }
+        if isBacklog { stopIfFull(session) }
     }
 
     /// Commits the output of all sessions at the end of a turn.
@@ -156,12 +158,17 @@ struct OutputWriter: ~Copyable {
     private mutating func recordBacklog(
         _ cursor: OutputCursors.Cursor, shared: Int, _ session: SessionHandle
     ) {
-        guard session.pointee.phase == .live else { return }
         let packets = UnsafeRawBufferPointer(
             start: cursor.position - cursor.written, count: cursor.written)
-        let change = backlogs.wrote(packets, shared: shared, before: cursor.before, session)
+        let change = backlogs.wrote(
+            packets, shared: shared, before: cursor.before, room: cursor.room, session)
+        memory.charge(change, to: session.pointee.tenant)
+    }
+
+    /// Stops the output of a full tenant's slow reader, without waiting for the review.
+    @inline(never)
+    private mutating func stopIfFull(_ session: SessionHandle) {
         let tenant = session.pointee.tenant
-        memory.charge(change, to: tenant)
         guard !session.pointee.flags.contains(.outputFull) else { return }
         if memory.checkBurst(tenant)
             || memory.isFull(tenant)

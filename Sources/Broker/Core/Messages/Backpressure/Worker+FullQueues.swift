@@ -70,8 +70,9 @@ extension Worker {
     ) {
         let clientID = task.receivers[index]
         let key = SubscriberKey(task.tenant, clientID: clientID)
+        let isSpent = receiver == .isolated || isolation.budgets.isSpent(key, now: now)
         let isFirst = trackers.recordMiss(
-            of: tracker, by: receiver == .isolated ? nil : key,
+            of: tracker, by: isSpent ? nil : key,
             isShared: task.isShared || task.isForGroup(index))
         if isFirst, receiver == .standard { isolation.lastMiss = (key, Array(clientID)) }
         guard tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return }

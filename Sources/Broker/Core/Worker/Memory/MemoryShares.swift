@@ -32,6 +32,8 @@ package struct MemoryShares {
     /// The rest of the node's memory at the last measurement.
     private let other: Int
     private let measured: MemoryPressure
+    /// Buffers have just been freed, and the measurement may still include them.
+    var hadCause = false
 
     package init(
         _ limits: NodeLimits, buffered: Int, squares: Int, other: Int, measured: MemoryPressure
@@ -53,13 +55,14 @@ package struct MemoryShares {
 
     /// The pressure for the tenants that do not cause it.
     package var commonPressure: MemoryPressure {
-        hasCause && other < limit && other + buffered < limit + limit / 20 ? .none : measured
+        (hasCause || hadCause) && other < limit && other + buffered < limit + limit / 20
+            ? .none : measured
     }
 
     /// The mean of the tenants' buffers, weighted by size. The largest tenant is never below it.
     private var largeSize: Int { (squares / max(buffered >> 16, 1)) << 16 }
 
-    private var hasCause: Bool { buffered >= limit / 32 && largeSize > Self.freeBytes }
+    var hasCause: Bool { buffered >= limit / 32 && largeSize > Self.freeBytes }
 
     /// `used` is the tenant's whole session memory. A `quota` of 0 is unlimited.
     package func verdict(buffered own: Int, used: Int, quota: Int) -> Verdict {

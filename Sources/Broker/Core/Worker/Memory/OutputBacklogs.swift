@@ -42,16 +42,18 @@ struct OutputBacklogs {
         return index < positions.count && positions[index] > 0 ? Int(positions[index]) - 1 : nil
     }
 
-    /// Records that `packets` follow `before` unsent bytes. Returns the change of the charge.
+    /// Records that `packets` follow `before` unsent bytes, in a block with `room` left. Returns
+    /// the change of the charge.
     mutating func wrote(
-        _ packets: UnsafeRawBufferPointer, shared: Int, before: Int, _ session: SessionHandle
+        _ packets: UnsafeRawBufferPointer, shared: Int, before: Int, room: Int,
+        _ session: SessionHandle
     ) -> Int {
         let at = position(of: session) ?? add(session)
         var entry = entries[at]
         let charged = entry.charged
         if before < entry.unsent { entry.idleSince = nil }
         entry.unsent = before + packets.count + shared
-        entry.charged = min(charged, before) + packets.count + 1
+        entry.charged = min(charged, before) + packets.count + room + 1
         if entry.sampledBytes > entry.unsent, entry.sampledBytes > 1 << 24 {
             (entry.sampledBytes, entry.sampledQoS0) = (0, 0)
         }

@@ -10,6 +10,7 @@ extension Worker {
 
     func publishMemory(isReview: Bool = false) {
         let hasCause = output.memory.publish(tenants, nodeLoad, limits, isReview: isReview)
+        if output.memory.hasFullTenant, nodeLoad.shares(limits).hasCause { nodeLoad.recordCause() }
         overload.recordCause(hasCause, &timers, now: now)
         // The review also ends the wait of a window whose reads were lost.
         if storageReads.hasWaiters { output.memory.charge(0, to: TenantSlot(0)) }

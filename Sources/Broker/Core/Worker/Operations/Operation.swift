@@ -247,7 +247,7 @@ struct PublishTracker {
     var isMissed = false
     /// The number of shared groups that have no copy of it for that reason.
     var missedGroups: UInt32 = 0
-    /// The `SubscriberKey.hash` of the first such subscriber that is not isolated; 0 for none.
+    /// The `SubscriberKey.hash` of the first such subscriber that still has a budget; 0 for none.
     var missedBy: UInt64 = 0
 
     /// A message that full queues have dropped is refused only if no subscriber has taken it.
@@ -258,7 +258,7 @@ struct PublishTracker {
             !plan.ownTokens.isEmpty || !plan.otherTokens.isEmpty
             || plan.groups.count { $0.memberCount > 0 } > missedGroups
         if isTaken { return outcome }
-        // An isolated subscriber does not fail an API request.
+        // A subscriber without a budget does not fail an API request.
         if case .admin = origin, missedBy == 0 { return .noMatchingSubscribers }
         return .queueFull
     }
