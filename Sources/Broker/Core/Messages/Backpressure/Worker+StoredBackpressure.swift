@@ -74,8 +74,7 @@ extension Worker {
                 name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant, isForEssentialGroup: isForGroup)
         publish.pointee.remaining += 1
-        isolation.plans.recordDelay(
-            of: publish, queue: key, tenants, isolation.budgets, &timers, now: now)
+        isolation.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
         let waitsWhileFull =
             FullQueueRule.holds(policy.whenFull, receiver)
             && publish.pointee.origin.canBeHeld(sessions)

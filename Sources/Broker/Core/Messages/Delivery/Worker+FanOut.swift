@@ -56,8 +56,7 @@ extension Worker {
                 cleanBackpressure.seal(delayed, .nobody)
             } else {
                 let tracker = track(&progress)
-                isolation.plans.recordDelay(
-                    of: trackers[tracker], tenants, isolation.budgets, &timers, now: now)
+                isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
                 cleanBackpressure.seal(delayed, .publish(tracker))
             }
         }

@@ -160,8 +160,7 @@ extension Worker {
         if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {
             if task.delayed != nil, case .publish(let tracker) = task.end {
-                isolation.plans.recordDelay(
-                    of: trackers[tracker], tenants, isolation.budgets, &timers, now: now)
+                isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
             }
             if let delayed = task.delayed {
                 cleanBackpressure.seal(delayed, task.end)
@@ -248,8 +247,7 @@ extension Worker {
         let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
             if trackers[tracker].pointee.origin.isWill { return fanOutLegDone(tracker) }
-            isolation.plans.recordDelay(
-                of: trackers[tracker], tenants, isolation.budgets, &timers, now: now)
+            isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
             deferred.add(LostDelivery(tracker: tracker, message: message), at: sender, number)
         }
     }

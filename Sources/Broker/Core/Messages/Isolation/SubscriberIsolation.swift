@@ -17,6 +17,14 @@ struct SubscriberIsolation: ~Copyable {
     /// The full queue that has last dropped a message, unless it is isolated or may be essential.
     var lastMiss: (key: SubscriberKey, clientID: [UInt8])?
 
+    /// Records that the acknowledgement of a publish waits for a subscriber.
+    mutating func recordDelay(
+        of publish: UnsafeMutablePointer<PublishTracker>, queue: UInt64? = nil,
+        _ tenants: borrowing TenantRegistry, _ timers: inout TimerWheel, now: Instant
+    ) {
+        plans.recordDelay(of: publish, queue: queue, tenants, budgets, &timers, now: now)
+    }
+
     /// Returns the full queue that has missed this finished publish, if another subscriber took it.
     mutating func takeBypassed(
         by publish: PublishTracker
