@@ -233,14 +233,22 @@ package final class DataDirectory: Sendable {
 
     // MARK: Opening
 
+    /// The lock of a node that this process has stopped lasts while a new child process still has a
+    /// copy of its descriptor.
+    private static let ownLockAttempts = 100
+
     private static func takeLock(_ path: String, process: Int32) throws(StoreError) -> OpenFile {
         do throws(FileError) {
             let file = try OpenFile(path + "/lock", for: .locking)
-            guard try file.tryLock() else {
-                let holder = String(decoding: try file.read(20, at: 0), as: UTF8.self)
-                throw FileError(
-                    path: path,
-                    problem: "is in use by process \(holder.prefix { $0 != "\n" })")
+            var attempts = ownLockAttempts
+            while try !file.tryLock() {
+                let text = String(decoding: try file.read(20, at: 0), as: UTF8.self)
+                let holder = text.prefix { $0 != "\n" }
+                attempts -= 1
+                guard holder == "\(process)", attempts > 0 else {
+                    throw FileError(path: path, problem: "is in use by process \(holder)")
+                }
+                BlockingPool.pause(.milliseconds(20))
             }
             try file.truncate(to: 0)
             try file.write(Array("\(process)\n".utf8), at: 0)

@@ -22,6 +22,7 @@ class RolloutTests(unittest.TestCase):
             self.addCleanup(viewer.socket.close)
             viewer.expect(b"\x20\x02\0\0")
             viewer.send(0x82, b"\0\1\0\1v\0")
+            viewer.expect(b"\x90\x03\0\1\0")
         with node.connect(user="fleet/camera", timeout=harness.PATIENCE_SECONDS) as camera:
             for _ in range(2000):
                 camera.publish("v", bytes(2000), qos=0)

@@ -169,8 +169,10 @@ struct OutputWriter: ~Copyable {
     @inline(never)
     private mutating func stopIfFull(_ session: SessionHandle) {
         let tenant = session.pointee.tenant
+        // QoS 0 is still copied to a full output, until the tenant is full too.
+        let isBurst = memory.checkBurst(tenant)
         guard !session.pointee.flags.contains(.outputFull) else { return }
-        if memory.checkBurst(tenant)
+        if isBurst
             || memory.isFull(tenant)
                 && port.use({ $0.stalledOutputBytes(session.pointee.connection) }) != nil
         {
