@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -119,6 +120,13 @@ int apus_file_lock(int descriptor) {
     int result = checked(flock(descriptor, LOCK_EX | LOCK_NB));
     return result == -EWOULDBLOCK ? -EAGAIN : result;
 }
+
+void *apus_file_map(int descriptor, size_t count) {
+    void *start = mmap(NULL, count, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0);
+    return start == MAP_FAILED ? NULL : start;
+}
+
+void apus_file_unmap(void *start, size_t count) { munmap(start, count); }
 
 int apus_directory_create(const char *path, unsigned mode) { return checked(mkdir(path, mode)); }
 

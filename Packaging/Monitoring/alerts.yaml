@@ -168,6 +168,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has replaced a damaged state store."
           action: Check the disk. Delete state/damaged once apus ctl cluster verify succeeds.
+      - alert: ApusClockJumped
+        expr: increase(apus_clock_jumps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the system clock was set in the last hour."
+          action: Check the time service. Expiry is not affected.
+      - alert: ApusClockSkew
+        expr: apus_clock_skew_seconds > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the clock differs from those of the other nodes."
+          action: Check the time service of this node.
+      - alert: ApusDiskSlowerThanPeers
+        expr: apus_disk_slow > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the disk hangs, or is far slower than the others."
+          action: The node has handed over its ranges. Check or replace the disk.
       - alert: ApusMemoryHigh
         expr: apus_memory_used_bytes / (apus_memory_limit_bytes > 0) > 0.8
         for: 5m

@@ -4,4 +4,13 @@ import Base
 package enum Clocks {
     package static var boot: Instant { EventLoop.clock }
     package static var wall: WallTime { System.wallTime }
+
+    package static var reading: ClockRecord.Reading {
+        ClockRecord.Reading(boot: bootID, now: boot, wallTime: wall)
+    }
+
+    private static let bootID: UInt64 = {
+        let text = try? OpenFile("/proc/sys/kernel/random/boot_id", for: .reading).read(64, at: 0)
+        return text?.withUnsafeBytes { BucketHash.hash($0) } ?? 0
+    }()
 }

@@ -4,7 +4,7 @@ import Base
 struct LoopState: ~Copyable {
     var now: Instant
     var wallTime: WallTime
-    var wallClock: SteadyClock
+    var wallClock: CachedWallClock
     /// The connection that is being announced to the handler.
     var acceptance: Acceptance
     var counters = LoopCounters()
@@ -49,7 +49,7 @@ struct LoopState: ~Copyable {
         gathering = Gathering(now: now, pauseMax: pauseMax, isUnconditional: alwaysGathers)
         acceptance = Acceptance(takenAt: now)
         wallTime = System.wallTime
-        wallClock = SteadyClock(now: now, wallTime: wallTime)
+        wallClock = CachedWallClock(now: now, wallTime: wallTime)
         timers = TimerWheel(now: now)
         table = ConnectionTable(limit: connectionsMax)
         self.mailbox = mailbox
@@ -74,8 +74,7 @@ extension EventLoop {
     /// too stale.
     package static var clock: Instant { System.now }
 
-    /// Wall-clock time, read once per turn. It advances smoothly even if the system clock is set
-    /// (see `SteadyClock`).
+    /// Wall-clock time, set once per turn. It jumps when the system clock is set.
     package internal(set) var wallTime: WallTime {
         get { state.pointee.wallTime }
         set { state.pointee.wallTime = newValue }

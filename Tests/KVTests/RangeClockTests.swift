@@ -16,13 +16,13 @@ struct RangeClockTests {
         WallTime(milliseconds: start + passed)
     }
 
-    @Test("range time approaches a clock that is ten minutes fast at a rate of 1%")
+    @Test("range time does not speed up for a clock that is ten minutes fast")
     func fast() {
         var clock = RangeClock()
         let ahead = 10 * Self.minute
         clock.observeOwnEpoch(Self.wall(0), at: Self.instant(0), Self.wall(ahead))
         let time = clock.time(at: Self.instant(Self.minute), Self.wall(ahead + Self.minute))
-        #expect(time == Self.wall(Self.minute + 600))
+        #expect(time == Self.wall(Self.minute))
         #expect(clock.hostTime(at: time) == Self.wall(ahead + Self.minute))
     }
 
@@ -42,7 +42,7 @@ struct RangeClockTests {
         var clock = RangeClock()
         let (now, hostTime) = (Self.instant(2_000), Self.wall(ahead + 2_000))
         clock.observeOwnEpoch(Self.wall(0), at: now, hostTime)
-        clock.takeOver(from: Self.wall(0), ownLead: ahead, at: now, hostTime)
+        clock.takeOver(from: Self.wall(0), ownLead: Int64(ahead), at: now, hostTime)
         #expect(clock.time(at: now, hostTime) == Self.wall(2_000))
     }
 
@@ -80,6 +80,16 @@ struct RangeClockTests {
         #expect(clock.time(at: now, hostTime) == hostTime)
     }
 
+    @Test(
+        "a leader that has learned nothing from entries takes the cluster time",
+        arguments: [-1, 1] as [Int64])
+    func uninformed(sign: Int64) {
+        var clock = RangeClock()
+        let hostTime = Self.wall(Self.minute).shifted(byMilliseconds: sign * 30_000)
+        clock.takeOver(from: Self.wall(0), ownLead: sign * 30_000, at: Self.instant(0), hostTime)
+        #expect(clock.time(at: Self.instant(0), hostTime) == Self.wall(Self.minute))
+    }
+
     @Test("range time includes the period during which all nodes were down")
     func off() {
         var clock = RangeClock()
@@ -93,7 +103,7 @@ struct RangeClockTests {
         let stage = FastNode(ahead: 10 * Self.minute, due: Self.wall(5 * Self.minute))
         stage.observeOwnEpoch(at: Self.wall(0))
         stage.lead(after: Self.minute)
-        #expect(stage.takeProposals() == [Self.wall(Self.minute + 600)])
+        #expect(stage.takeProposals() == [Self.wall(Self.minute)])
         stage.turn(after: 5 * Self.minute - 1_000)
         #expect(stage.takeProposals().isEmpty)
         stage.turn(after: 5 * Self.minute)

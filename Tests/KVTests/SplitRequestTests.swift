@@ -51,7 +51,7 @@ struct SplitRequestTests {
         fixture.split(near: [6])
         fixture.turn(after: .seconds(60))
         #expect(fixture.takeOutcomes().isEmpty)
-        let deadline = fixture.host.nextDeadline(now: fixture.now, wallTime: .zero)
+        let deadline = fixture.host.nextDeadline(now: fixture.now, steadyTime: .zero)
         #expect(deadline <= fixture.now + SplitLimits.splitTimeMax)
         fixture.turn(after: SplitLimits.splitTimeMax)
         #expect(fixture.takeOutcomes() == [.unknown])

@@ -28,6 +28,10 @@ int64_t apus_file_size(int descriptor);
 // Returns -EAGAIN if another open file holds the lock.
 int apus_file_lock(int descriptor);
 
+// Maps the start of a file for writing. Returns NULL on failure.
+void *apus_file_map(int descriptor, size_t count);
+void apus_file_unmap(void *start, size_t count);
+
 int apus_directory_create(const char *path, unsigned mode);
 // Calls `each` for every entry except "." and "..".
 int apus_directory_list(

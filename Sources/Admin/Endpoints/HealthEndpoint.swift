@@ -76,7 +76,9 @@ enum HealthEndpoint {
 
     private static func clusterReasons(_ health: WorkerHealth) -> [(code: String, detail: String)] {
         var reasons: [(code: String, detail: String)] = []
-        if health.view.service != .serving {
+        if health.view.isDiskHung {
+            reasons.append(("diskHung", "the disk has completed no write for seconds"))
+        } else if health.view.service != .serving {
             reasons.append(("partitioned", "the node is not part of a fully connected majority"))
         }
         if health.view.isCatchingUp {

@@ -41,6 +41,7 @@ struct AlertRules {
     mutating func check(_ node: NodeMetrics) {
         checkResources(node)
         checkStorage(node)
+        checkMachine(node)
         for tenant in node.tenants { check(tenant) }
     }
 
@@ -72,6 +73,23 @@ struct AlertRules {
                 "ClientsShed", "The node turned clients away in the last 5 minutes.",
                 "Read the reasons of the refused logins. Raise the node's limits, or add nodes."),
             ifRisen: node[.connectsShed] &+ node[.clientsShed])
+    }
+
+    private mutating func checkMachine(_ node: NodeMetrics) {
+        tracker.raise(
+            Alert(
+                "ClockJumped", "The system clock was set in the last hour.",
+                "Check the time service. Expiry is not affected."), ifRisen: node[.clockJumps],
+            within: 60)
+        tracker.raise(
+            Alert(
+                "ClockSkew", "The clock differs from those of the other nodes.",
+                "Check the time service of this node."), if: node[.clockSkew] > 0)
+        tracker.raise(
+            Alert(
+                "DiskSlowerThanPeers", "The disk hangs, or is far slower than the others.",
+                "The node has handed over its ranges. Check or replace the disk."),
+            if: node[.diskSlow] > 0)
     }
 
     private mutating func checkStorage(_ node: NodeMetrics) {

@@ -20,7 +20,7 @@ package struct OpenFile: ~Copyable {
     }
 
     package let path: String
-    private let descriptor: Int32
+    let descriptor: Int32
 
     package init(_ path: String, for purpose: Purpose) throws(FileError) {
         self.path = path

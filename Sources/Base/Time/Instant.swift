@@ -105,4 +105,16 @@ package struct WallTime: Comparable, Hashable, Sendable {
         let (sum, carried) = milliseconds.addingReportingOverflow(product)
         return WallTime(milliseconds: overflow || carried ? .max : sum)
     }
+
+    /// Stops at zero. Times and shifts beyond 2^62 ms give no meaningful result, and do not trap.
+    @inlinable
+    package func shifted(byMilliseconds shift: Int64) -> WallTime {
+        WallTime(milliseconds: UInt64(max(0, Int64(truncatingIfNeeded: milliseconds) &+ shift)))
+    }
+
+    /// The milliseconds by which this time is later than `other`. Negative if it is earlier.
+    @inlinable
+    package func lead(over other: WallTime) -> Int64 {
+        Int64(min(milliseconds, 1 << 60)) - Int64(min(other.milliseconds, 1 << 60))
+    }
 }

@@ -177,6 +177,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case rebalance = 160
     case flapping = 161
 
+    /// Between cluster loops: a `HealthReport`.
+    case nodeHealth = 162
+
     /// Whether only the leader handles this kind. Any other replica forwards it.
     package var isForLeader: Bool {
         self == .inboxCredit || self == .groupCredit || self == .ownerReleased

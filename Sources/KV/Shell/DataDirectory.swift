@@ -9,6 +9,8 @@ import Base
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
 ///   disposable present if the cluster needs nothing in here; says whether the node is drained
+///   outdated   present if a peer has shown that this is an old copy
+///   synced     see `MarkFile`       memory      see `NodeMemory`
 ///   log/       the entry log        state/      applied state
 /// ```
 /// This object lives as long as the node. Only the directory's owner may access it, since it holds
@@ -54,6 +56,7 @@ package final class DataDirectory: Sendable {
         lock = try Self.takeLock(path, process: process)
         let format = try Self.checkFormat(path)
         let isNew = format == nil
+        try Self.checkCurrent(path)
         // Do this before writing anything, because the leftover files may occupy all free space.
         try RocksStateStore.clearIncoming(path + "/state")
         var identity =
@@ -129,6 +132,25 @@ package final class DataDirectory: Sendable {
         shared.withLock { $0.epoch = identity.epoch }
     }
 
+    // MARK: Old copies
+
+    /// Keeps the directory from being started again, and returns the reason.
+    func markOutdated(by peer: NodeID) -> String {
+        try? FileBytes.replace(path + "/outdated", with: Array("\(peer.rawValue)\n".utf8))
+        return "\(path): \(Self.outdatedProblem)"
+    }
+
+    private static let outdatedProblem =
+        "is older than what other nodes have seen of this node, as after the restore of a disk "
+        + "snapshot, and must not vote. Run `apus ctl node evict` for this node, empty the "
+        + "directory, and start it with cluster.join"
+
+    static func checkCurrent(_ path: String) throws(StoreError) {
+        if FileBytes.exists(path + "/outdated") {
+            throw StoreError(.foreign, path, outdatedProblem)
+        }
+    }
+
     // MARK: Front nodes
 
     private var disposableMarker: String { path + "/disposable" }
@@ -164,7 +186,8 @@ package final class DataDirectory: Sendable {
         try save(nodes)
         do throws(FileError) {
             for folder in [logPath, statePath] { try Self.removeContents(of: folder) }
-            for marker in [path + "/damaged"] + (isFront ? [] : [disposableMarker])
+            for marker in ["damaged", MarkFile.name, NodeMemory.name].map({ path + "/" + $0 })
+                + (isFront ? [] : [disposableMarker])
             where FileBytes.exists(marker) {
                 try Directory.remove(file: marker)
             }

@@ -3,7 +3,7 @@ import Base
 /// The internal encoding of a message, from ingress to its last delivery. A message is encoded
 /// once, and then passes unchanged through mailbox, link, log and store.
 ///
-/// Version 1 is big-endian. The header has 40 bytes, or 48 if the retain flag is set:
+/// Version 1 is big-endian. The header has 40 bytes, 48 with the retain flag, or 56 with an offset:
 /// ```
 ///    0 version            u8 = 1
 ///    1 headerSize         u8 >= 40; readers skip unknown fields after byte 48
@@ -11,7 +11,7 @@ import Base
 ///                         others 0, ignored when read
 ///    3 reserved           u8 = 0
 ///    4 expirySeconds      u32, from publishedAt; 0xFFFFFFFF without expiry
-///    8 publishedAt        u64, milliseconds of wall time since 1970
+///    8 publishedAt        u64, milliseconds of message time: see `NodeClock`
 ///   16 publisherHash      u64, BucketHash of tenant, 0x00, client ID
 ///   24 tenantLength       u16
 ///   26 clientLength       u16
@@ -21,6 +21,7 @@ import Base
 ///   36 payloadLength      u32
 ///   40 retainVersion      u64, the topic's version once committed; 0 before that, and in
 ///                         the stored retained copy
+///   48 wallOffset         i64, milliseconds from publishedAt to the wall time of the publish
 ///   headerSize: tenant | client ID | topic length u16, topic | properties | payload
 /// ```
 /// The topic has a length prefix, as in a PUBLISH. The properties are those that are forwarded to
@@ -111,12 +112,19 @@ package struct MessageRecordFields: Equatable, Sendable {
     package var publishedAt: WallTime
     @usableFromInline
     package var publisherHash: UInt64
+    /// The milliseconds from `publishedAt` to `wallTime`.
+    @usableFromInline
+    package var wallOffset: Int64
+
+    /// The time of the publish, as it is shown outside the broker.
+    package var wallTime: WallTime { publishedAt.shifted(byMilliseconds: wallOffset) }
 
     @inlinable
     package init(
         qos: QoS, retain: Bool, expirySeconds: UInt32?, publishedAt: WallTime,
-        publisherHash: UInt64
+        publisherHash: UInt64, wallOffset: Int64 = 0
     ) {
+        self.wallOffset = wallOffset
         self.qos = qos
         self.retain = retain
         self.expirySeconds = expirySeconds
@@ -167,7 +175,7 @@ package struct MessageRecordEncoding: Sendable {
     @inlinable
     package var size: Int { payloadOffset &+ payloadSize }
     @inlinable
-    package var headerSize: Int { fields.retain ? 48 : 40 }
+    package var headerSize: Int { fields.wallOffset != 0 ? 56 : fields.retain ? 48 : 40 }
     @inlinable
     package var topicOffset: Int { headerSize &+ tenantSize &+ clientIDSize }
     @inlinable
@@ -200,7 +208,10 @@ package struct MessageRecordEncoding: Sendable {
         store(0 as UInt16, to: destination, at: 30)
         store(UInt32(truncatingIfNeeded: propertiesSize), to: destination, at: 32)
         store(UInt32(truncatingIfNeeded: payloadSize), to: destination, at: 36)
-        if fields.retain { store(0 as UInt64, to: destination, at: 40) }
+        if headerSize > 40 {
+            store(0 as UInt64, to: destination, at: 40)
+            if fields.wallOffset != 0 { store(fields.wallOffset, to: destination, at: 48) }
+        }
         copy(tenant, to: destination + headerSize)
         copy(clientID, to: destination + headerSize + tenantSize)
         store(UInt16(truncatingIfNeeded: topicSize), to: destination, at: topicOffset)

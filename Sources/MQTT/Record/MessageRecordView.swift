@@ -100,6 +100,7 @@ extension MessageRecordView {
                 publishedAt: WallTime(milliseconds: load(bytes, 8, UInt64.self)),
                 publisherHash: load(bytes, 16, UInt64.self)))
         var at = Int(load(bytes, 1, UInt8.self))
+        if at >= 56, bytes.byteCount >= 56 { view.fields.wallOffset = load(bytes, 48, Int64.self) }
         view.tenant = take(&at, Int(load(bytes, 24, UInt16.self)))
         view.clientID = take(&at, Int(load(bytes, 26, UInt16.self)))
         at &+= 2

@@ -84,6 +84,8 @@ package struct NodeOptions: Sendable {
     var peerDirectory = PeerDirectory()
     /// Logs why the node is not serving yet. Called on a loop.
     package var notice: @Sendable (String) -> Void = { _ in }
+    /// Logs the findings of `MachineWatch`. Called on a loop.
+    package var log: @Sendable (EventLevel, String) -> Void = { _, _ in }
     /// Called when the cluster has fenced this node's epoch. May be called on any loop, and more
     /// than once.
     package var nodeWasFenced: @Sendable () -> Void = {}
@@ -183,6 +185,9 @@ package final class Node {
         options.gate = gate
         let adminGateway = options.adminGateway ?? AdminGateway()
         options.adminGateway = adminGateway
+        options.consensus.clock =
+            options.store?.memory.clock ?? NodeClock(Clocks.wall, at: Clocks.boot)
+        adminGateway.clock = options.consensus.clock
         if options.isClustered { options.sysTopics?.node = options.node }
         options.sysPublisher = options.sysTopics.map { SysTopicPublisher($0) }
         options.platformEvents.start(node: options.node, seed: seed)
@@ -333,6 +338,7 @@ extension NodeOptions {
         let map = RangeMap(homes: states.map(\.descriptor))
         let sendBuffer = SendBuffer()
         let host = makeHost(address, map, sendBuffer, seed, storePort)
+        host.clock = consensus.clock
         let usage = UsageLedger()
         host.makeMachine = { makeMachine(AppliedState($0), address, seed, usage) }
         for state in states where state.descriptor.leader == address {

@@ -69,6 +69,7 @@ extension NodeOptions {
             own.isDiskFull = !isFront && (load.isOwnDiskFull || load.pressure == .over)
             return NodeMetadataKeys.list(own, load)
         }
+        options.awaitsMetadata = { load.awaitsPeerStorage }
         return GossipPart(options) { event in
             switch event {
             case .member(let member, _), .metadata(let member):

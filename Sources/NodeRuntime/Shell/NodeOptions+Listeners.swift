@@ -29,6 +29,7 @@ extension NodeOptions {
         role = configuration.cluster.role
         zone = configuration.cluster.zone
         verifyInterval = configuration.cluster.verifyInterval
+        consensus.closeAfter = configuration.cluster.closeClientsAfter
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
         if configuration.gathersEvents == false { loops.gatherMax = .zero }
@@ -74,6 +75,10 @@ extension NodeOptions {
         var storage = NodeStoreOptions(directory: directory, now: boot)
         storage.syncInterval = configuration.syncInterval
         storage.restart = restartAfterDamage
+        storage.retire = { [log, isRemoved] reason in
+            log(.error, "DIRECTORY_OUTDATED " + reason)
+            isRemoved()
+        }
         let opened = try NodeStore(storage, loops: workers + 1) { node in
             // A joining node gets its ranges from the other nodes.
             guard begins else { return [] }
@@ -85,6 +90,12 @@ extension NodeOptions {
         if let damage = opened.discardedDamage {
             notice("the state store was damaged and is being rebuilt from other nodes: \(damage)")
         }
+        if let damage = opened.recovery.damage.first {
+            log(
+                .error,
+                "LOG_DAMAGED \(damage); its replicas do not vote until other nodes rebuild them"
+            )
+        }
         // After `clusterInit`, save the member list, so that the next start does not reject this
         // data as unable to join.
         if begins, !configuration.cluster.join.isEmpty { try directory.save(self.initialMembers) }
@@ -94,6 +105,8 @@ extension NodeOptions {
         cluster?.node = node
         cluster?.epoch = epoch
         consensus.seed = seed
+        (consensus.storedVersion, consensus.witness) = (directory.format, opened.memory.witness)
+        consensus.isFront = isFront
         consensus.epoch = epoch
         consensus.workers = workers
         // A replica that receives a snapshot needs every log entry written in the meantime.

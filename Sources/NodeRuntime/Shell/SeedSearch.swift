@@ -15,9 +15,16 @@ final class SeedSearch: Sendable {
 
     private let seeds: [SeedAddress]
     /// The responses of the last round: at most one for each address.
-    private let found = Guarded<[SeedShell.Response]>([])
+    private let found: Guarded<[SeedShell.Response]>
 
-    init(_ seeds: [SeedAddress]) { self.seeds = seeds }
+    /// Ends the search that `setSearching` has started.
+    private let background = Guarded<Latch?>(nil)
+
+    init(_ seeds: [SeedAddress], reportingTo found: Guarded<[SeedShell.Response]> = Guarded([])) {
+        (self.seeds, self.found) = (seeds, found)
+    }
+
+    deinit { background.withLock { $0?.open() } }
 
     /// Blocks the calling thread. Posts an empty message to `worker` when there is something to
     /// `take`.
@@ -34,11 +41,27 @@ final class SeedSearch: Sendable {
                     addresses, plan, kind: MessageKind.linked.rawValue, for: .all,
                     within: Self.roundTime, isCancelled: { end.hasOpened }, notice: { _ in })
                 if end.hasOpened { return }
-                let others = responses.filter { $0.cluster == plan.cluster && $0.node != plan.node }
-                found.withLock { $0 = others }
+                found.withLock {
+                    $0 = responses.filter { $0.cluster != .none && $0.node != plan.node }
+                }
                 _ = worker.post([])
             } catch {
                 return notice("no longer looking for nodes at new addresses: \(error)")
+            }
+        }
+    }
+
+    /// Starts or ends a search on a thread of its own, for a front node that has lost the stores.
+    func setSearching(_ isWanted: Bool, _ plan: ClusterLinks, waking worker: LoopHandle) {
+        background.withLock { current in
+            if !isWanted { current.take()?.open() }
+            guard isWanted, current == nil else { return }
+            let end = Latch()
+            current = end
+            // The thread has its own object, so that the end of the node ends the search.
+            let search = SeedSearch(seeds, reportingTo: found)
+            DetachedThread.start(name: "apus-seeds") {
+                search.run(plan, until: end, waking: worker) { _ in }
             }
         }
     }

@@ -36,6 +36,7 @@ package final class AdminGateway: Sendable {
 
     private struct Table {
         var configuration: ConfigurationStore
+        var clock: NodeClock?
         var journals: [JournalEntry.Topic: NodeJournal] = [:]
         var open: [UInt64: Open] = [:]
         var byteCount = 0
@@ -295,5 +296,11 @@ extension AdminGateway {
     /// node finds this cluster.
     package func completeInit() {
         if let ticket = table.withLock({ $0.initTicket }) { finish(ticket, .done) }
+    }
+
+    /// Nil until the node has started.
+    package var clock: NodeClock? {
+        get { table.withLock { $0.clock } }
+        set { table.withLock { $0.clock = newValue } }
     }
 }

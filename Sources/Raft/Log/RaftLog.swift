@@ -19,6 +19,8 @@ struct RaftLog: ~Copyable {
     /// On the leader, the highest commit index that an append may carry. It is below `.max` only
     /// while all later entries are from `RaftNode.proposeDeferringNotice`.
     var noticeLimit = UInt64.max
+    /// Committed entries up to this index may be applied before they are on this replica's disk.
+    private var unstableApplyLimit: UInt64 = 0
     /// The highest index that has been handed to the state machine to apply.
     private(set) var applying: UInt64
     /// The highest index that the state machine has applied.
@@ -222,7 +224,17 @@ extension RaftLog {
     }
 
     private func lastAppliable(_ fromUnstable: Bool) -> UInt64 {
-        fromUnstable ? committed : min(committed, unstable.offset - 1)
+        fromUnstable ? committed : min(committed, max(unstable.offset - 1, unstableApplyLimit))
+    }
+
+    /// See `RaftNode.applyUnstable`.
+    mutating func applyUnstable(while isAllowed: (RaftEntry) -> Bool) {
+        let start = lastAppliable(false) + 1
+        guard start <= committed, !unstable.hasSnapshot,
+            let waiting = try? entries(start..<committed + 1, weightMax: .max),
+            let last = waiting.prefix(while: isAllowed).last
+        else { return }
+        unstableApplyLimit = last.index
     }
 
     /// Whether there are committed entries to apply. A pending snapshot must be applied first.

@@ -13,6 +13,15 @@ extension RaftNode {
     /// first.
     private var appliesUnstable: Bool { !options.hasAsynchronousStorage }
 
+    /// Lets committed entries be applied that a quorum has stored, but this replica has not. After
+    /// a crash, the state machine may then be ahead of the log.
+    package mutating func applyUnstable(while isAllowed: (RaftEntry) -> Bool) {
+        log.applyUnstable(while: isAllowed)
+    }
+
+    /// The last index up to which the stored log agrees with this node's.
+    package var stableIndex: UInt64 { log.unstable.offset - 1 }
+
     /// Takes all pending work.
     package mutating func ready() -> Ready {
         var ready = Ready()

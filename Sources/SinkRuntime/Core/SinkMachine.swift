@@ -69,7 +69,7 @@ package struct SinkMachine {
 
     // MARK: Input
 
-    /// The message's `expiry` counts from its `time`.
+    /// The message's `expiry` counts from its `id.time`.
     package mutating func add(_ message: SinkMessage, _ receipt: QueueReceipt, now: Instant) {
         var message = message
         let propertyBytes = message.properties.count
@@ -84,7 +84,7 @@ package struct SinkMachine {
         loopGuard?.mark(&message)
         var end = WallTime.distantFuture
         if let seconds = message.expiry {
-            end = message.time.advanced(bySeconds: UInt64(seconds))
+            end = message.id.time.advanced(bySeconds: UInt64(seconds))
             nextExpiryScan = .zero
         }
         notes.append(

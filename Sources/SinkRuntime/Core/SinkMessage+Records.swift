@@ -10,14 +10,14 @@ import Sinks
 extension SinkMessage {
     private static let reasonName = Array("apus-reason".utf8)
 
-    /// Returns nil if the bytes are not a message record. `expiry` counts from `time`.
+    /// Returns nil if the bytes are not a message record. `expiry` counts from `id.time`.
     init?(record: RawSpan) {
         guard let view = try? MessageRecordView.decode(record) else { return nil }
         self.init(topic: record.array(view.topic), payload: record.array(view.payload))
         clientID = Self.shown(publisher: record.array(view.clientID))
         if !view.properties.isEmpty { properties = record.array(view.properties) }
         (time, expiry) = (view.fields.publishedAt, view.fields.expirySeconds)
-        (qos, retain) = (view.fields.qos, view.fields.retain)
+        (qos, retain, wallOffset) = (view.fields.qos, view.fields.retain, view.fields.wallOffset)
     }
 
     init(_ message: AdminMessage) {
@@ -34,6 +34,13 @@ extension SinkMessage {
         return Array(id[..<(end ?? id.count)].drop { $0 == 0 })
     }
 
+    /// Corrects a time that an earlier release has stamped with a cluster time far in the future.
+    mutating func correctFutureTime(wallTime: WallTime, clusterTime: WallTime) {
+        guard wallOffset == 0, id.time > wallTime.advanced(bySeconds: 60), clusterTime > wallTime
+        else { return }
+        wallOffset = wallTime.lead(over: clusterTime) / 1_000 * 1_000
+    }
+
     var byteCount: Int { topic.count + properties.count + payload.count }
 
     func record(of tenant: TenantName) -> [UInt8] {
@@ -42,8 +49,9 @@ extension SinkMessage {
         let (tenant, properties, payload) = (tenant.bytes, properties, payload)
         let encoding = MessageRecordEncoding(
             MessageRecordFields(
-                qos: qos, retain: retain, expirySeconds: expiry, publishedAt: time,
-                publisherHash: MessageRecord.publisherHash(tenant: tenant, clientID: clientID)),
+                qos: qos, retain: retain, expirySeconds: expiry, publishedAt: id.time,
+                publisherHash: MessageRecord.publisherHash(tenant: tenant, clientID: clientID),
+                wallOffset: wallOffset),
             tenantSize: tenant.count, clientIDSize: clientID.count, topicSize: topic.count,
             propertiesSize: properties.count, payloadSize: payload.count)
         var writer = ByteWriter(capacity: encoding.size)

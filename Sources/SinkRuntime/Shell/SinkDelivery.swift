@@ -39,8 +39,13 @@ final class SinkDelivery {
         let now = EventLoop.clock
         reader.setWindow(bytes: isPaused ? 0 : min(windowBytes, run.environment.creditShare))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
+        let clock = run.environment.clock
+        let (wallTime, clusterTime) = (
+            clock.plausible(run.environment.node.wallTime(), at: now), clock.clusterTime(at: now)
+        )
         try reader.read { entry, receipt in
             var message = entry
+            message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)
             (message.id.incarnation, message.id.partition) = (incarnation, partition)
             machine.add(message, receipt, now: now)
         }
@@ -54,7 +59,7 @@ final class SinkDelivery {
     }
 
     private func act(now: Instant) -> Instant {
-        let wallTime = run.environment.node.wallTime()
+        let wallTime = run.environment.clock.messageTime(at: now)
         switch machine.next(now: now, wallTime: wallTime, isFull: reader.isFull) {
         case .wait(let deadline): return deadline
         case .send(let batch):

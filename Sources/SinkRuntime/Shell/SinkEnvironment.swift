@@ -1,4 +1,5 @@
 import Base
+import EventLoops
 import NodeServices
 import NodeSetup
 import Policy
@@ -28,6 +29,8 @@ package final class SinkEnvironment: Sendable {
         self.factory = factory
         gateway.configuration.connectorsMax = options.countMax
     }
+
+    var clock: NodeClock { gateway.clock ?? NodeClock(node.wallTime(), at: EventLoop.clock) }
 
     var isStopping: Bool {
         stopped.isCancelled || !gateway.connectors.isConnected || gateway.connectors.isDraining

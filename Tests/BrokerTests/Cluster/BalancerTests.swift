@@ -181,7 +181,7 @@ struct BalancerTests {
         let (now, time) = (cluster.rig.now, cluster.rig.wallTime)
         for rigWorker in cluster.rig.rigWorkers {
             #expect(
-                rigWorker.worker.host.nextDeadline(now: now, wallTime: time) > now + .seconds(9))
+                rigWorker.worker.host.nextDeadline(now: now, steadyTime: time) > now + .seconds(9))
         }
         #expect(cluster.inboxes.count == 4 && cluster.stage.count(.balancerDecision) == 0)
     }

@@ -92,7 +92,7 @@ final class LeaderFixture {
     var leadsForOthers: Bool { host.leadsForOthers }
 
     var nextDeadline: Instant {
-        host.nextDeadline(now: now, wallTime: WallTime(milliseconds: 1))
+        host.nextDeadline(now: now, steadyTime: WallTime(milliseconds: 1))
     }
 
     func pass(_ time: Duration) {

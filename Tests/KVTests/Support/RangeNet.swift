@@ -78,7 +78,7 @@ final class RangeNet {
         var next = now + .milliseconds(1)
         if isIdle {
             let deadlines = workers.map {
-                min($0.client.nextDeadline, $0.host.nextDeadline(now: now, wallTime: wallTime))
+                min($0.client.nextDeadline, $0.host.nextDeadline(now: now, steadyTime: wallTime))
             }
             let earliest = deadlines.min() ?? next
             if earliest != .distantFuture { next = max(next, earliest) }

@@ -32,6 +32,7 @@ enum NodeFault: String, CaseIterable {
     /// A node changes between `full` and `store`, or trades its role with a front node.
     case roleChange = "role changes"
     /// Injected together with any other fault.
+    case slowDisk = "slow disks"
     case clockJump = "clock jumps"
 }
 
@@ -61,6 +62,7 @@ final class FaultInjector {
         case sever(Set<Rig.Direction>)
         case pause([Int])
         case slow([Int], Duration)
+        case slowDisk(Int, Duration)
         case heal
         case remove(NodeID)
         case join(Int)
@@ -132,7 +134,7 @@ final class FaultInjector {
             case .sever(let ways):
                 history.append("\(step) sever \(ways.map { "\($0.from)>\($0.to)" }.sorted())")
             case .beginShutdown, .kill, .revive, .pause, .slow, .heal, .remove, .join,
-                .awaitPlacement, .setVoters, .setRole:
+                .awaitPlacement, .setVoters, .setRole, .slowDisk:
                 history.append("\(step) \(action)")
             }
             script.removeFirst()
@@ -156,6 +158,12 @@ final class FaultInjector {
         if fault == .shutdown || fault == .rollingRestart, random.chance(percent: 40) {
             counts[.slowLinks, default: 0] += 1
             script = [.slow([nodes[count]], latency())] + script + [.heal]
+        }
+        if random.chance(percent: 25) {
+            counts[.slowDisk, default: 0] += 1
+            let node = nodes[random.below(2)]
+            script =
+                [.slowDisk(node, latency()), .wait(steps: 300)] + script + [.slowDisk(node, .zero)]
         }
         script += [.wait(steps: restSteps), .awaitServing]
     }
@@ -208,7 +216,7 @@ final class FaultInjector {
                 [.kill(node), .revive(node), .wait(steps: random.below(2 * Self.handOverStepsMax))]
             }
         case .roleChange: return roleChange()
-        case .clockJump: return []
+        case .clockJump, .slowDisk: return []
         }
     }
 
@@ -275,6 +283,7 @@ final class FaultInjector {
         case .slow(let nodes, let latency):
             for node in nodes { rig.latencies[node] = latency }
             tell(.separated)
+        case .slowDisk(let node, let time): rig.disks[node].syncTime = time
         case .heal:
             (rig.severed, rig.paused, rig.latencies) = ([], [], [:])
             tell(.healed)

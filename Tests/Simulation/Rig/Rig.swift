@@ -43,15 +43,17 @@ package final class Rig {
         var lastUnreachableStep: Int?
         /// How far the node's wall clock is ahead, in milliseconds.
         var clockLead: Int64 = 0
-        /// The clock that the node's loops use after its wall clock has been stepped.
-        var clock: SteadyClock?
+        /// The clock of the node's current process, and the number of its machine's boots.
+        var clock: NodeClock?
+        var boots: UInt64 = 1
+        var bootedAt = Instant.zero
         /// The view of the node's current process.
         var configuration = ConfigurationStore()
     }
 
     package private(set) var rigWorkers: [RigWorker] = []
     package private(set) var now = Instant(nanoseconds: 1_000_000_000)
-    package private(set) var wallTime = WallTime(milliseconds: 1_700_000_000_000)
+    package var wallTime: WallTime { NodeClock.time(at: now, origin: 1_699_999_999_000) }
     package var random: SeededRandom
     package let options: RigOptions
     /// Nil unless the options name roles.
@@ -72,7 +74,7 @@ package final class Rig {
     private var connections: [RigPort.Connection] = []
     /// The disks and cluster loops of a multi-node rig. In `mail`, the cluster loops come after all
     /// workers.
-    private var disks: [RigDisk] = []
+    private(set) var disks: [RigDisk] = []
     private var consensus: [RigConsensus] = []
     /// The options with which each node is started.
     private var settings = NodeOptions()
@@ -109,6 +111,8 @@ package final class Rig {
     package var paused: Set<Int> = [] { didSet { recordFaults() } }
     /// The latency of mail between a node and any other node.
     var latencies: [Int: Duration] = [:]
+    /// The link over which one node's cluster loop receives, if it is thin.
+    var thinLink: ThinLink?
     /// When the last block of a slow link arrives.
     private var slowUntil = Instant.zero
     /// The workers whose links to a newly started process open late. They learn of that process
@@ -198,8 +202,11 @@ package final class Rig {
     private func start(_ node: Int) {
         let disk = disks[node]
         let stage = SnapshotStage(disk.store)
-        let loop = RigConsensus(disk, stage, options, seed: random.next(), now: now)
-        nodes[node].clock = nil
+        nodes[node].clock = resumeClock(of: node)
+        settings.consensus.clock = nodes[node].clock
+        settings.consensus.isFront = roles?.configured[node] == .front
+        let loop = RigConsensus(
+            disk, stage, options, settings.consensus, seed: random.next(), now: now)
         nodes[node].configuration = ConfigurationStore(tenants: options.tenants)
         settings.configurationStore = nodes[node].configuration
         settings.node = disk.node
@@ -293,6 +300,12 @@ package final class Rig {
     /// Kills a node's process immediately. If `losesPower` is true, unsynced writes are lost.
     package func kill(_ node: Int, losesPower: Bool) {
         deaths += 1
+        if let clock = nodes[node].clock, clock.isSynchronized || options.nodes == 1 {
+            let reading = clockReading(of: node)
+            let own = NodeClock(
+                clock.clusterTime(at: now), at: reading.now, confirmed: clock.confirmedTime)
+            disks[node].clockRecord = ClockRecord(own, reading)
+        }
         roles?.recordExit(of: node)
         dead.insert(node)
         nodes[node].isServing = false
@@ -537,14 +550,11 @@ package final class Rig {
 
     package func skip(_ span: Duration) {
         now = now + span
-        wallTime.milliseconds += UInt64(max(0, span.nanoseconds)) / 1_000_000
         isMoving = true
     }
 
     /// Steps a node's wall clock.
     package func setClock(of node: Int, byMilliseconds jump: Int64) {
-        let time = wallTime(of: node)
-        nodes[node].clock = SteadyClock(now: now, wallTime: time)
         nodes[node].clockLead += jump
     }
 
@@ -556,9 +566,26 @@ package final class Rig {
 
     /// The wall time that a node's loops see.
     private func wallTime(of node: Int) -> WallTime {
-        let shown = WallTime(
-            milliseconds: UInt64(Int64(wallTime.milliseconds) + nodes[node].clockLead))
-        return nodes[node].clock?.time(at: now) { shown } ?? shown
+        wallTime.shifted(byMilliseconds: nodes[node].clockLead)
+    }
+
+    /// Restarts the machine of a dead node, which resets its boot clock.
+    func reboot(_ node: Int) {
+        (nodes[node].boots, nodes[node].bootedAt) = (nodes[node].boots + 1, now)
+    }
+
+    private func clockReading(of node: Int) -> ClockRecord.Reading {
+        let uptime = Instant(nanoseconds: now.nanoseconds(since: nodes[node].bootedAt))
+        return .init(boot: nodes[node].boots, now: uptime, wallTime: wallTime(of: node))
+    }
+
+    /// All loops share the rig's `now`, so the node's clock is moved from its uptime to that.
+    private func resumeClock(of node: Int) -> NodeClock {
+        let reading = clockReading(of: node)
+        guard let clock = disks[node].clockRecord?.resume(at: reading) else {
+            return NodeClock(reading.wallTime, at: now)
+        }
+        return NodeClock(clock.steadyTime(at: reading.now), at: now, confirmed: clock.confirmedTime)
     }
 
     private func advance() {
@@ -576,7 +603,6 @@ package final class Rig {
             next = max(next, min(earliest, now + .milliseconds(250)))
         }
         let milliseconds = (next.nanoseconds(since: now) + 999_999) / 1_000_000
-        wallTime.milliseconds += milliseconds
         // A poller waits for whole milliseconds.
         now = options.mimicsShell ? now + .milliseconds(milliseconds) : next
         isMoving = false
@@ -650,6 +676,9 @@ package final class Rig {
         for sender in box.senders where !isCut(sender, own) {
             let lane = box.lanes[sender]
             while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
+            if thinLink?.node == index, !lane.isEmpty {
+                loop.hearBytes(from: id(of: node(of: sender)))
+            }
         }
         box.settle()
         loop.endTurn(now: now, wallTime: wallTime(of: index)) { peer in
@@ -729,7 +758,16 @@ package final class Rig {
                 let route = UInt64(sender * mail.count + receiver)
                 runningDigest.add(.mail, step: steps, source: route, block.bytes.bytes)
                 let due = arrival(from: node(of: sender), at: node(of: receiver))
-                mail[receiver].append(block.bytes.bytes, by: sender, from: address, due: due)
+                if let link = thinLink, receiver == rigWorkers.count + link.node,
+                    node(of: sender) != link.node
+                {
+                    if let due = thinLink?.arrival(of: block.bytes.count, from: sender, now: now) {
+                        mail[receiver].append(
+                            block.bytes.bytes, by: sender, from: address, due: due)
+                    }
+                } else {
+                    mail[receiver].append(block.bytes.bytes, by: sender, from: address, due: due)
+                }
             }
             block.bytes.removeAll()
             isMoving = true

@@ -11,10 +11,16 @@ final class RigConsensus {
     private let machine: ConsensusMachine
     private var nextTick: Instant
     private var step = 0
+    private let disk: RigDisk
+    private var syncBegan = Instant.zero
 
-    init(_ disk: RigDisk, _ stage: SnapshotStage, _ rig: RigOptions, seed: UInt64, now: Instant) {
+    init(
+        _ disk: RigDisk, _ stage: SnapshotStage, _ rig: RigOptions, _ node: ConsensusOptions,
+        seed: UInt64, now: Instant
+    ) {
+        self.disk = disk
         address = WorkerAddress(node: disk.node, worker: .consensus)
-        var options = ConsensusOptions()
+        var options = node
         options.seed = seed
         options.workers = rig.workers
         options.orphanTimeouts = 5
@@ -31,8 +37,11 @@ final class RigConsensus {
     }
 
     var nextDeadline: Instant {
-        log.isIdle && snapshots.isIdle ? min(nextTick, machine.nextDeadline) : .zero
+        let logDue = log.isIdle ? .distantFuture : log.isSyncing ? syncBegan + disk.syncTime : .zero
+        return snapshots.isIdle ? min(nextTick, machine.nextDeadline, logDue) : .zero
     }
+
+    func hearBytes(from node: NodeID) { machine.hearBytes(from: node) }
 
     func receive(_ block: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
@@ -45,12 +54,16 @@ final class RigConsensus {
     func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime, isStalled: (NodeID) -> Bool) {
         step += 1
         if nextTick <= now {
-            machine.tick(wallTime: wallTime())
+            machine.tick(now: now, wallTime: wallTime())
+            precondition(machine.health.outdatedBy == nil, "an intact log counts as an old copy")
             machine.noteStalledPeers(isStalled)
             nextTick = now + machine.options.tick
         }
         do throws(StoreError) {
-            try log.work(at: step, latency: 1)
+            if !log.isSyncing || now >= syncBegan + disk.syncTime {
+                try log.work(at: step, latency: 1)
+                syncBegan = now
+            }
         } catch {
             preconditionFailure("\(error)")
         }

@@ -8,6 +8,11 @@ final class RigDisk: RangeSource {
     let store = MemoryStateStore()
     private let disk: SimulatedDisk
     private(set) var epoch: LivenessEpoch
+    /// Nil until the node has run.
+    var clockRecord: ClockRecord?
+    /// How long a sync takes beyond the usual step.
+    var syncTime = Duration.zero
+    private var isDamaged = false
 
     init(_ node: NodeID, _ ranges: [RangeDescriptor], seed: UInt64, firstEpoch: UInt64 = 1) {
         epoch = LivenessEpoch(firstEpoch - 1)
@@ -25,6 +30,11 @@ final class RigDisk: RangeSource {
     /// Loses or tears the unsynced writes.
     func losePower() { disk.restart() }
 
+    func loseTail(keepingPercent percent: Int) {
+        disk.loseTail(keepingPercent: percent)
+        isDamaged = true
+    }
+
     /// Opens the log and starts a new epoch.
     func open() -> (log: EntryLog, recovery: LogRecovery) {
         epoch.rawValue += 1
@@ -32,7 +42,7 @@ final class RigDisk: RangeSource {
             let opened = try EntryLog.open(
                 disk, as: LogIdentity(cluster: ClusterID(high: 1, low: 1), node: node),
                 segmentBytesMax: 1 << 20)
-            precondition(opened.recovery.damage.isEmpty, "\(opened.recovery.damage)")
+            precondition(isDamaged || opened.recovery.damage.isEmpty, "\(opened.recovery.damage)")
             return (opened.log, opened.recovery)
         } catch {
             preconditionFailure("\(node) cannot open its log: \(error)")

@@ -259,3 +259,27 @@ tests:
       - expr: count by (job) (ALERTS{alertname="ApusRangesNearLimit", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_clock_jumps_total{job="bad", instance="bad"}', values: 0+1x20}
+      - {series: 'apus_clock_jumps_total{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusClockJumped", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_clock_skew_seconds{job="bad", instance="bad"}', values: 9x20}
+      - {series: 'apus_clock_skew_seconds{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusClockSkew", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_disk_slow{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_disk_slow{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusDiskSlowerThanPeers", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]

@@ -89,7 +89,7 @@ extension Worker {
         case .flapping: flapping.receiveFlapReport(body)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
-            .nodeAlive,
+            .nodeAlive, .nodeHealth,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break

@@ -151,7 +151,9 @@ package final class Worker {
         sessions = LocalSessionTable(seed: random.next())
         self.random = random
         timers = TimerWheel(now: parts.now)
-        clock = TurnClock(now: parts.now, wallTime: parts.wallTime)
+        clock = TurnClock(
+            now: parts.now, wallTime: parts.wallTime,
+            parts.host.clock ?? NodeClock(parts.wallTime, at: parts.now))
         input = InputScheduler(
             turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node)
         output = OutputWriter(port)
@@ -170,7 +172,7 @@ package final class Worker {
         fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: hash)
-        wills = WillDispatch(startedAt: parts.wallTime)
+        wills = WillDispatch(startedAt: clock.messageTime)
         seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
         outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)
         survey.worker = self
@@ -238,7 +240,8 @@ package final class Worker {
         let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
         resumeYielded()
         let hasMore =
-            host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
+            host.turn(now: now, wallTime: wallTime, steadyTime: clock.steadyTime) || isAuthorizing
+            || isSweeping || isFanningOut
             || isStoring || isAnnouncing
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: completions)
@@ -279,7 +282,7 @@ package final class Worker {
             min(
                 fanOuts.stored.windows.nextDeadline(now: now),
                 connecting.nextDeadline(now: now)),
-            min(departures.nextDeadline, host.nextDeadline(now: now, wallTime: wallTime)))
+            min(departures.nextDeadline, host.nextDeadline(now: now, steadyTime: clock.steadyTime)))
     }
 
 }

@@ -108,6 +108,12 @@ package final class LinkMachine<Port: LinkPort> {
         return peers[pointer: index].pointee.isReachable == true
     }
 
+    /// The node that sends blocks on an accepted connection.
+    func sender(on slot: Int32) -> NodeID? {
+        let connection = connections[pointer: slot].pointee
+        return connection.phase == .open && !connection.isOutgoing ? connection.sender.node : nil
+    }
+
     /// The outgoing connection to a node, while it is being opened.
     func pendingConnection(to node: NodeID) -> LinkKey? {
         guard let index = find(node), peers[pointer: index].pointee.connection >= 0 else {

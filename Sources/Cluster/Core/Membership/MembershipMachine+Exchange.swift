@@ -25,6 +25,12 @@ extension MembershipMachine {
         for record in partner { actions.append(.exchange(with: record.memberUpdate.address)) }
     }
 
+    /// Starts an exchange out of turn, to repair a lost update.
+    package mutating func exchangeWithSeed() {
+        guard isGossiping, !seeds.isEmpty else { return }
+        actions.append(.exchange(with: seeds[random.below(seeds.count)]))
+    }
+
     /// Contacts a seed. While no other member is known, seeds are tried with exponential backoff.
     /// Afterwards only seeds that are not members are tried, in case the cluster was partitioned
     /// and each side has forgotten the other.

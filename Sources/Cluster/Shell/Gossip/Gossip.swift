@@ -26,6 +26,7 @@ package final class Gossip {
     private var streams: [ConnectionID: GossipStream] = [:]
     private var nextLookup: Instant
     private var nextMetadata = Instant.zero
+    private var nextRequest = Instant.zero
     /// Gossip addresses that other nodes announced outside gossip.
     private var announcedAddresses: [MemberAddress] = []
     private var isClosed = false
@@ -168,6 +169,10 @@ package final class Gossip {
         }
         for (connection, stream) in streams where loop.now >= stream.endAt {
             end(connection, afterFlush: false)
+        }
+        if loop.now >= nextRequest {
+            nextRequest = loop.now + .seconds(1)
+            if options.awaitsMetadata() { machine.exchangeWithSeed() }
         }
         machine.tick(loop.now)
         carryOut()

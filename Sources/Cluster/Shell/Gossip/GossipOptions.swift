@@ -26,6 +26,8 @@ package struct GossipOptions: Sendable {
     /// Returns this node's metadata. Called on the loop at startup and every `metadataInterval`.
     package var metadata: @Sendable () -> [(name: String, value: [UInt8]?)] = { [] }
     package var metadataInterval = Duration.seconds(5)
+    /// Whether the node is waiting for metadata of others. It then asks a seed about once a second.
+    package var awaitsMetadata: @Sendable () -> Bool = { false }
 
     /// The maximum number of inbound streams, and separately of outbound streams. `streamTime` is
     /// the timeout of one stream.

@@ -154,6 +154,10 @@ package final class LinkEndpoint {
         return shell.loop.isEstablished(ConnectionID(rawValue: key.rawValue))
     }
 
+    package func sender(on connection: ConnectionID) -> NodeID? {
+        slot(of: connection).flatMap(machine.sender)
+    }
+
     /// The cluster versions of which a peer must work with one.
     package var versions: VersionRange { machine.options.versions }
 

@@ -24,7 +24,7 @@ package struct MessagePreview: Equatable, Sendable {
         self.retain = retain
         topic = record.array(view.topic)
         publisher = record.array(view.clientID)
-        publishedAt = view.fields.publishedAt.milliseconds
+        publishedAt = view.fields.wallTime.milliseconds
         expirySeconds = view.fields.expirySeconds
         properties = record.array(view.properties)
         payloadBytes = view.payload.count

@@ -6,7 +6,7 @@ import Base
 /// ```
 ///   service u8 | flags u8 | outside, excluded, unreachable, detoured, lagging, stopping, absent
 ///   after the stop, senders and receivers of the broken links: count u16, node u64 each
-///   flags: 1 is catching up, 2 is needed
+///   flags: 1 is catching up, 2 is needed, 4 the disk hangs, 8 is reuniting
 /// ```
 /// It never leaves the node and has no version. All lists are sorted, and may include this node.
 package struct ClusterView: Equatable, Sendable {
@@ -24,6 +24,9 @@ package struct ClusterView: Equatable, Sendable {
     package var isCatchingUp = false
     /// Whether this node must delay its stop: see `StopDelay`.
     package var isNeeded = false
+    package var isDiskHung = false
+    /// See `Reunion`.
+    package var isReuniting = false
     /// The nodes that are not in the serving majority now. No epoch of theirs begins.
     package var outside: [NodeID] = []
     /// The running nodes that have been outside for long. Their epochs are fenced.
@@ -47,6 +50,13 @@ package struct ClusterView: Equatable, Sendable {
         return missing > 0 && 2 * missing >= range.voters.count
     }
 
+    /// Whether at least half of the nodes that store data are unreachable.
+    package func lacksStores(of registry: NodeRegistry) -> Bool {
+        let stores = registry.storing(.stays)
+        let missing = stores.count(where: unreachable.contains)
+        return missing > 0 && 2 * missing >= stores.count
+    }
+
     /// Whether a range has its quorum only until the stopping nodes have exited.
     package func isLosingQuorum(_ range: RangeDescriptor) -> Bool {
         let absent = range.voters.filter(absentAfterStop.contains)
@@ -61,7 +71,8 @@ package struct ClusterView: Equatable, Sendable {
 
     package func encode(into writer: inout ByteWriter) {
         writer.append(service.rawValue)
-        writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0))
+        let trouble: UInt8 = (isDiskHung ? 4 : 0) | (isReuniting ? 8 : 0)
+        writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0) | trouble)
         for nodes in [outside, excluded, unreachable, detoured, lagging, stopping, absentAfterStop]
         {
             writer.append(nodeList: nodes)
@@ -78,6 +89,7 @@ package struct ClusterView: Equatable, Sendable {
         let flags = try reader.readUInt8(bytes)
         isCatchingUp = flags & 1 != 0
         isNeeded = flags & 2 != 0
+        (isDiskHung, isReuniting) = (flags & 4 != 0, flags & 8 != 0)
         outside = try reader.readNodeList(bytes)
         excluded = try reader.readNodeList(bytes)
         unreachable = try reader.readNodeList(bytes)

@@ -17,6 +17,7 @@ final class Connectivity {
         var hasSystem: Bool
         var hasAll: Bool
         var need: StopDelay.Need
+        var isDiskHung: Bool
     }
 
     var links = LinkTable()
@@ -25,6 +26,7 @@ final class Connectivity {
     private var exclusions = ExclusionTable()
     private var outage = OutageWatch()
     private var stopDelay = StopDelay()
+    private var reunion = Reunion()
     /// Nil until the first review.
     private(set) var view: ClusterView?
     /// The time that the cluster loop had run at the last review. All other times are on this
@@ -39,20 +41,25 @@ final class Connectivity {
     private var reported = (number: UInt64(0), at: Duration.zero)
 
     /// Returns the view if it has changed. Call it once per heartbeat, after refreshing `links`.
-    func review(_ quorums: Quorums, at time: Duration) -> ClusterView? {
+    func review(_ quorums: Quorums, closeAfter: Duration, at time: Duration) -> ClusterView? {
         self.time = time
         let serving = quorums.hasSystem ? links.majority : []
-        exclusions.review(running: links.running, serving: serving, at: time, fronts: links.fronts)
-        {
+        reunion.review(hasQuorum: quorums.hasSystem, isWhole: links.isWhole, at: time)
+        exclusions.review(
+            running: links.running, serving: serving, at: time, fronts: links.fronts,
+            mayExclude: !reunion.isOngoing
+        ) {
             links.nodeRegistry[$0]?.isOver == false && !links.lagging.contains($0)
         }
         probation.release { serving.isEmpty || !links.graph.reachable.contains($0) }
         // If most nodes lack a range, their clients would find nothing better elsewhere.
         let canServe =
             serving.contains(links.own.node) && (quorums.hasAll || links.reachesMostMembers)
-        outage.review(canServe: canServe, isExcluded: isExcluded, at: time)
+            && !(quorums.isDiskHung && links.othersAreCurrent)
+        outage.review(canServe: canServe, isExcluded: isExcluded, at: time, closeAfter: closeAfter)
         recordTimes(quorums)
         var current = makeView(serving)
+        (current.isDiskHung, current.isReuniting) = (quorums.isDiskHung, reunion.isOngoing)
         current.isNeeded = stopDelay.review(
             quorums.need, isStopping: links.own.isStopping, at: time)
         guard current != view else { return nil }
@@ -111,7 +118,7 @@ final class Connectivity {
     /// Whether the leader of `system` should fence a node. Silence is no reason while a detour
     /// reaches the node, because the leader itself may be the one that has to go.
     func shouldFence(_ node: NodeID, isSilent: Bool) -> Bool {
-        time >= fencesFrom
+        time >= fencesFrom && !reunion.isOngoing
             && (isSilent && !links.graph.reachable.contains(node)
                 || exclusions.excluded.contains(node))
     }

@@ -6,7 +6,7 @@
 ///   2 s  a node outside the serving majority is not ready and refuses CONNECT
 ///   4 s  it is excluded: it closes its clients and hands over its ranges
 ///   5 s  its last lease has expired, and its epoch is fenced
-///   7 s  a node that reaches no majority at all closes its clients
+///   9 s  a node that reaches no majority at all closes its clients (`cluster.closeClientsAfter`)
 /// ```
 /// All times are counted in ticks of the cluster loop, so a node's own pause does not count.
 package enum ConnectivityLimits {
@@ -20,8 +20,13 @@ package enum ConnectivityLimits {
     package static let excludeAfter = Duration.seconds(3)
     /// How long a node cannot serve before it closes its clients. The longer time applies while its
     /// peers are only stalled, because the clients then have nowhere to go.
-    package static let closeAfter = Duration.seconds(6)
+    package static let closeAfter = Duration.seconds(8)
     package static let closeAfterStall = Duration.seconds(14)
+    /// After a start or an outage, the links have this long to open before a node is fenced or
+    /// excluded for their absence. TCP retries ever more rarely during an outage.
+    package static let reunionTime = Duration.seconds(6)
+    /// How long a node that is catching up, and is heard, may go without requesting a lease.
+    package static let catchUpStallMax = Duration.seconds(120)
     /// How long all links of an excluded node must work before it is readmitted.
     package static let readmitAfter = Duration.seconds(1)
     /// The time between two readmissions. Each restarts a node, whose votes may be needed.

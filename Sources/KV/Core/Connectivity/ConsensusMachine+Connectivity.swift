@@ -15,7 +15,7 @@ extension ConsensusMachine {
         if connectivity.links.refresh(own: report, peers: peers.nodes, systemVoters: voters) {
             wakeStrandedLeaders()
         }
-        let changed = connectivity.review(quorums, at: time)
+        let changed = connectivity.review(quorums, closeAfter: options.closeAfter, at: time)
         // A broken link explains a stalled owner resync, and the majority must stay able to lead.
         if connectivity.isDisturbed { peerUnreachableSince = nil }
         padHeartbeats()
@@ -69,7 +69,8 @@ extension ConsensusMachine {
         let reachesAll = connectivity.links.graph.reachable.count > peers.nodes.count
         return Connectivity.Quorums(
             hasSystem: groups[.system].map(reachesQuorum) ?? connectivity.links.reachesMostMembers,
-            hasAll: reachesAll || groups.values.allSatisfy(reachesQuorum), need: need)
+            hasAll: reachesAll || groups.values.allSatisfy(reachesQuorum), need: need,
+            isDiskHung: isDiskHung)
     }
 
     private func reachesQuorum(of group: RangeGroup) -> Bool {

@@ -17,6 +17,7 @@ package struct ExclusionTable {
     /// votes, and so need not take turns.
     package mutating func review(
         running: Set<NodeID>, serving: Set<NodeID>, at time: Duration, fronts: [NodeID] = [],
+        mayExclude: Bool = true,
         isBack: (NodeID) -> Bool = { _ in true }
     ) {
         if excluded.isEmpty, changedAt.isEmpty, running.count == serving.count { return }
@@ -27,7 +28,8 @@ package struct ExclusionTable {
         guard !serving.isEmpty else { return }
         for node in running.sorted() where serving.contains(node) == excluded.contains(node) {
             let since = earlier[node] ?? time
-            if !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter {
+            if mayExclude, !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter
+            {
                 excluded.insert(node)
             } else if serving.contains(node), fronts.contains(node) {
                 excluded.remove(node)

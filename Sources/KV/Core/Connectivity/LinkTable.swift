@@ -94,6 +94,18 @@ struct LinkTable {
         }
     }
 
+    /// Whether all peers are in the serving majority, except those already declared dead.
+    var isWhole: Bool {
+        !nodeRegistry.nodes.isEmpty
+            && peers.allSatisfy { majority.contains($0) || nodeRegistry[$0]?.isOver == true }
+    }
+
+    /// Whether most of the members that store data could serve without this node.
+    var othersAreCurrent: Bool {
+        let current = majority.subtracting(lagging + fronts + [own.node])
+        return 2 * current.count > storingCount
+    }
+
     /// Whether most of the members that store data are reachable.
     var reachesMostMembers: Bool {
         2 * graph.reachable.count { !nodeRegistry.isFront($0) } > storingCount

@@ -5,21 +5,25 @@
 package struct OutageWatch {
     package private(set) var service = ClusterView.Service.serving
     private var since: Duration?
-    private var closeAfter = ConnectivityLimits.closeAfter
+    private var isStall = false
 
     package init() {}
 
     /// Records that the missing voters are stalled, and not cut off or dead.
-    package mutating func recordStall() { closeAfter = ConnectivityLimits.closeAfterStall }
+    package mutating func recordStall() { isStall = true }
 
-    package mutating func review(canServe: Bool, isExcluded: Bool, at time: Duration) {
+    package mutating func review(
+        canServe: Bool, isExcluded: Bool, at time: Duration,
+        closeAfter: Duration = ConnectivityLimits.closeAfter
+    ) {
         guard !canServe || isExcluded else {
             self = OutageWatch()
             return
         }
         let start = since ?? time
         since = start
-        if isExcluded || time >= start + closeAfter {
+        let wait = isStall ? max(closeAfter, ConnectivityLimits.closeAfterStall) : closeAfter
+        if isExcluded || time >= start + wait {
             service = .closing
         } else if service == .serving, time >= start + ConnectivityLimits.refuseAfter {
             service = .refusing

@@ -46,13 +46,15 @@ package struct CommitNoticePolicy {
     mutating func noteSlowCommit() { broadcastsLeft = Self.busyProposals }
 
     /// A split is the only item of its entry, so the first item is enough to rule it out.
-    static func startsWithCommands(_ entry: RawSpan) -> Bool {
+    static func startsWithCommands(_ entry: RawSpan) -> Bool { firstKind(entry) == .commands }
+
+    static func firstKind(_ entry: RawSpan) -> EntryKind? {
         var reader = ByteReader(entry)
         do throws(ByteShortage) {
             _ = try LogEntry.readHead(entry, &reader)
-            return try HostItem(entry, reader: &reader).kind == .commands
+            return try HostItem(entry, reader: &reader).kind
         } catch {
-            return false
+            return nil
         }
     }
 }

@@ -73,10 +73,10 @@ extension ConsensusMachine {
     }
 
     /// Whether other nodes should lead instead: this node is shutting down, is excluded, cannot
-    /// reach a peer, or has a hung disk. A leader applies an entry only once it is on its own disk,
-    /// even if the followers stored it long ago.
+    /// reach a peer, or has a hung or slow disk.
     var shouldShedLeadership: Bool {
-        isShuttingDown || connectivity.isExcluded || isDiskHung || hasUnreachablePeer(for: 0)
+        isShuttingDown || connectivity.isExcluded || isDiskHung || health.status.isDiskSlow
+            || hasUnreachablePeer(for: 0)
     }
 
     /// Whether to transfer leadership now. A hung disk or an unreachable peer waits two heartbeats,
@@ -85,7 +85,7 @@ extension ConsensusMachine {
     var mustTransferLeadership: Bool {
         let pause = 2 * options.heartbeatTicks
         return isShuttingDown || diskStallTicks >= diskStallTicksMax + pause
-            || hasUnreachablePeer(for: pause) || connectivity.isExcluded
+            || hasUnreachablePeer(for: pause) || connectivity.isExcluded || health.status.isDiskSlow
     }
 
     /// Starts a graceful shutdown by transferring all leadership to other nodes. Otherwise the

@@ -7,6 +7,12 @@ package protocol LogPort: AnyObject {
     /// Writes a finished batch. `ConsensusMachine.complete` is called once the batch has reached
     /// its required durability. Batches of equal durability complete in the order of writing.
     func write(_ batch: LogBatch)
+    /// How far the log has been synced.
+    var syncedMark: LogMark { get }
+}
+
+extension LogPort {
+    package var syncedMark: LogMark { .zero }
 }
 
 /// Settings for all Raft groups of a node.
@@ -35,6 +41,14 @@ package struct ConsensusOptions: Sendable {
     /// The node epoch, which increases with each start.
     package var epoch = LivenessEpoch(0)
     package var seed: UInt64 = 1
+    package var isFront = false
+    /// How long the node cannot serve before it closes its clients.
+    package var closeAfter = ConnectivityLimits.closeAfter
+    /// Nil in tests that pass the time to `tick` themselves.
+    package var clock: NodeClock?
+    /// The cluster version and the peers' logs, as the node knew them before this start.
+    package var storedVersion = ClusterVersion.legacy
+    package var witness = LogWitness()
 
     package init() {}
 }
@@ -45,7 +59,8 @@ package struct ConsensusOptions: Sendable {
 /// to them once a majority has them on disk. The machine treats them as opaque. It implements the
 /// ordering that safety requires, and the simulator runs the same code: entries and votes are
 /// written to disk first (`LogPort`), the responses that depend on them are sent in `complete`, and
-/// an entry is applied only when it is committed and on this node's own disk.
+/// an entry is applied only when it is committed and on this node's own disk. While that disk is
+/// late, the disks of a majority suffice: see `RangeGroup.applyUnwritten`.
 /// ```
 ///   home -- entryProposal -> receive -> [group] -> endTurn -> LogPort -> complete -> [group]
 ///   home <- entryCommitted ------------------------ endTurn <--------------------------+
@@ -80,6 +95,7 @@ package final class ConsensusMachine {
     var random: SeededRandom
     private var ready = Ready()
     var peers = NodeTable()
+    package let health: MachineHealth
     /// See `beginShutdown`.
     var isShuttingDown = false
     /// The tick at which a live peer was found unresponsive: see `recordPeerUnreachable`.
@@ -118,6 +134,7 @@ package final class ConsensusMachine {
         self.sendBuffer = sendBuffer
         logBatcher = LogBatcher(logPort: logPort, relaxedStores: options.relaxedStores)
         snapshotPort = snapshots
+        health = MachineHealth(options, recovery)
         self.awaited = awaited
         removed = recovery.removed
         ends = recovery.ends
@@ -148,8 +165,9 @@ package final class ConsensusMachine {
                 receive(try RecoveryMessage(body), from: sender)
             } else if sender.node == address.node {
                 try receiveFromHome(kind, body, &reader, sender)
-            } else {
-                peers.hear(sender.node)
+            } else if health.outdatedBy == nil {
+                // A report is also sent when a link opens, and does not show that the link works.
+                if kind != .nodeHealth { peers.hear(sender.node) }
                 try receiveFromNode(kind, body, &reader, sender)
             }
         } catch {
@@ -188,6 +206,7 @@ package final class ConsensusMachine {
             // An older registry may show the ID of a running front node as gone.
             guard nodeRegistry.version >= connectivity.links.nodeRegistry.version else { return }
             peers.remove(nodeRegistry.all(.gone))
+            health.follow(nodeRegistry)
             followMembers(of: nodeRegistry)
         } else if kind == .nodeSilent {
             recordPeerUnreachable()
@@ -211,6 +230,8 @@ package final class ConsensusMachine {
             receiveReplicaGone(try ReplicaName(body, reader: &reader))
         } else if kind == .relayed {
             try receiveRelayed(body, &reader)
+        } else if kind == .nodeHealth {
+            health.record(try HealthReport(body, reader: &reader), from: sender.node)
         } else if kind == .nodeAlive {
             try receiveAlive(body, &reader, from: sender.node)
         } else {
@@ -224,8 +245,8 @@ package final class ConsensusMachine {
 
     /// Call once every `ConsensusOptions.tick`. `wallTime` is only compared with the clocks of
     /// other nodes.
-    package func tick(wallTime: WallTime) {
-        tickPeers(wallTime: wallTime)
+    package func tick(now: Instant = .zero, wallTime: WallTime) {
+        tickPeers(now: now, wallTime: wallTime)
         tickSending()
         tickReceiving()
         tickRecovery()
@@ -261,6 +282,12 @@ package final class ConsensusMachine {
     /// Ticks since the disk last completed a write, or 0 if no write is in flight.
     var diskStallTicks: Int { logBatcher.stallTicks(at: peers.ticks) }
 
+    var syncedMark: LogMark { logBatcher.syncedMark }
+
+    func takeDiskTimes(at now: Instant) -> (sample: Duration?, stall: Duration) {
+        logBatcher.takeTimes(at: now)
+    }
+
     /// Called when the writes of `message` are on disk. Updates the in-memory log and delivers the
     /// responses that were waiting for them.
     private func completeWrite(of message: RaftMessage, _ group: RangeGroup) {
@@ -284,11 +311,12 @@ package final class ConsensusMachine {
     package func endTurn(now: Instant = .zero) {
         agenda.reviewWatches(now: now)
         while let group = agenda.nextDirty() {
+            if health.isDiskLate, !group.isClosed { group.applyUnwritten() }
             if !group.isClosed, group.node.hasReady { settle(group) }
             measureCommits(of: group, now: now)
             agenda.watch(group, now: now)
         }
-        logBatcher.submit(tick: peers.ticks)
+        logBatcher.submit(tick: peers.ticks, now: now)
         if !peers.nodes.isEmpty { applyDetours() }
     }
 
@@ -495,7 +523,7 @@ package final class ConsensusMachine {
             leader: isSettled ? group.node(of: group.node.leader) : nil)
         guard update != group.reportedLeadership else { return }
         group.reportedLeadership = update
-        if leads { update.clockLead = peers.clockLead(over: group.members.voters) }
+        if leads { update.clockLead = -health.clocks.clusterLead(among: group.members.voters) }
         sendBuffer.send(.leadership, to: group.home) { update.encode(into: &$0) }
     }
 }

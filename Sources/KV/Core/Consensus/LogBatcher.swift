@@ -43,6 +43,10 @@ struct LogBatcher: ~Copyable {
     /// completed one or was given one while idle.
     private var batchesInFlight = 0
     private var lastDiskProgressTick = 0
+    /// The same moment as an instant, and the nanoseconds that the last sync took.
+    private var lastDiskProgress = Instant.zero
+    private var syncTime: UInt64?
+    private var hasSyncedInTurn = false
 
     init(logPort: any LogPort, relaxedStores: Set<StoreKind>) {
         self.logPort = logPort
@@ -117,11 +121,17 @@ struct LogBatcher: ~Copyable {
     }
 
     /// Passes this turn's batches to the log, the durable one first.
-    mutating func submit(tick: Int) {
+    mutating func submit(tick: Int, now: Instant) {
+        if hasSyncedInTurn {
+            // The batches of one sync may be reported in successive turns.
+            let time = now.nanoseconds(since: lastDiskProgress)
+            if time > (syncTime ?? 0) / 16 { syncTime = time }
+            (lastDiskProgress, hasSyncedInTurn) = (now, false)
+        }
         guard durable != nil || relaxed != nil else { return }
         for batch in [durable, relaxed] {
             guard let batch, batch.finish() > 0 else { continue }
-            if batchesInFlight == 0 { lastDiskProgressTick = tick }
+            if batchesInFlight == 0 { (lastDiskProgressTick, lastDiskProgress) = (tick, now) }
             batchesInFlight += 1
             logPort.write(batch)
         }
@@ -132,6 +142,7 @@ struct LogBatcher: ~Copyable {
     /// Records that a batch has completed, and returns the writes that waited for it, in order.
     mutating func complete(_ batch: LogBatch, tick: Int) -> [PendingWrite] {
         batchesInFlight -= 1
+        if batch.isDurable { hasSyncedInTurn = true }
         lastDiskProgressTick = tick
         return waiting.removeValue(forKey: batch.token) ?? []
     }
@@ -152,4 +163,14 @@ struct LogBatcher: ~Copyable {
 
     /// The ticks for which the disk has made no progress, or 0 if no batch is in flight.
     func stallTicks(at tick: Int) -> Int { batchesInFlight > 0 ? tick - lastDiskProgressTick : 0 }
+
+    /// The duration of a sync since the last call, and how long the current write has taken so far.
+    mutating func takeTimes(at now: Instant) -> (sample: Duration?, stall: Duration) {
+        (
+            syncTime.take().map { .nanoseconds($0) },
+            batchesInFlight > 0 ? now - lastDiskProgress : .zero
+        )
+    }
+
+    var syncedMark: LogMark { logPort.syncedMark }
 }

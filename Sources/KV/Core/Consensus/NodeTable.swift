@@ -20,13 +20,6 @@ struct NodeTable {
     /// Peers whose last heartbeat said that they should not lead: see
     /// `ConsensusMachine.shouldShedLeadership`.
     private var ineligibleLeaders: Set<NodeID> = []
-    /// This node's clock at the last tick.
-    private(set) var wallTime = WallTime.zero
-    /// The milliseconds by which this node's clock was ahead of each peer's at its last heartbeat.
-    private var clocksBehind: [NodeID: UInt64] = [:]
-
-    /// Differences up to this many milliseconds are attributed to network delay.
-    private static let clockTolerance: UInt64 = 2_000
 
     /// Changes when replicas on a node have been removed or have lost leadership without sending a
     /// message themselves.
@@ -59,7 +52,6 @@ struct NodeTable {
             heardDirectlyAt[node] = nil
             standings[node] = nil
             ineligibleLeaders.remove(node)
-            clocksBehind[node] = nil
         }
         nodes.removeAll { heardAt[$0] == nil }
     }
@@ -87,29 +79,12 @@ struct NodeTable {
         }
     }
 
-    mutating func note(_ time: WallTime, of node: NodeID) {
-        guard heardAt[node] != nil else { return }
-        let behind = wallTime.milliseconds - min(time, wallTime).milliseconds
-        clocksBehind[node] = behind > Self.clockTolerance ? behind : 0
-    }
-
-    /// The milliseconds by which this node's clock is ahead of the time that a majority of `voters`
-    /// has reached. This node is one of the voters. If too few have been heard from, the slowest
-    /// known clock is used.
-    func clockLead(over voters: [NodeID]) -> UInt64 {
-        let behind = [0] + voters.compactMap { clocksBehind[$0] }.sorted()
-        return behind[min(voters.count / 2, behind.count - 1)]
-    }
-
     /// Whether a node is reachable and eligible to lead.
     func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
         !ineligibleLeaders.contains(node) && silence(of: node) < electionTicks
     }
 
-    mutating func tick(wallTime: WallTime) {
-        ticks += 1
-        self.wallTime = wallTime
-    }
+    mutating func tick() { ticks += 1 }
 
     /// Ticks since a node was last heard.
     func silence(of node: NodeID) -> Int {
@@ -118,9 +93,11 @@ struct NodeTable {
 }
 
 extension ConsensusMachine {
-    func tickPeers(wallTime: WallTime) {
-        peers.tick(wallTime: wallTime)
+    func tickPeers(now: Instant, wallTime: WallTime) {
+        peers.tick()
+        health.clocks.tick(now: now, wallTime: wallTime)
         guard peers.ticks % options.heartbeatTicks == 0 else { return }
+        reviewHealth(at: now)
         reviewConnectivity()
         sendHeartbeat()
         reportSilence()
@@ -138,7 +115,7 @@ extension ConsensusMachine {
                 writer.append(bigEndian: options.epoch.rawValue)
                 writer.append(bigEndian: replicasRetired)
                 writer.append(shouldShedLeadership ? 1 : 0)
-                writer.append(bigEndian: peers.wallTime.milliseconds)
+                writer.append(bigEndian: health.clocks.clusterTime.milliseconds)
                 connectivity.links.appendReports(for: node, turn: turn, to: &writer)
             }
         }
@@ -153,7 +130,8 @@ extension ConsensusMachine {
         let standing = NodeTable.Standing(
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
         peers.note(node, shouldShedLeadership: try reader.readUInt8(body) == 1)
-        peers.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
+        health.clocks.record(
+            clusterTime: WallTime(milliseconds: try reader.readUInt64(body)), of: node)
         while !reader.isAtEnd {
             connectivity.links.record(try LinkReport(body, reader: &reader), from: node)
         }

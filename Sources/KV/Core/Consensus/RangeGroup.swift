@@ -87,6 +87,16 @@ final class RangeGroup {
         return node.table.members.allSatisfy { $0.match < index }
     }
 
+    /// Applies committed commands without waiting for this node's disk. Splits and changes of
+    /// members wait, because a restart must find them in the log.
+    func applyUnwritten() {
+        node.applyUnstable { entry in
+            entry.kind == .command
+                && (entry.payload.isEmpty
+                    || entry.payload.withRawSpan { CommitNoticePolicy.firstKind($0) } != .split)
+        }
+    }
+
     func stopSkippingSpares() {
         commitNotices.noteSlowCommit()
         node.sendToSpares()
@@ -108,7 +118,7 @@ final class RangeGroup {
     /// Frees the memory of applied entries up to `needed`. Entries that other replicas still lack
     /// are kept while they fit in `byteCountMax`.
     func trim(through needed: UInt64, byteCountMax: Int) {
-        let applied = min(node.appliedIndex, log.lastIndex)
+        let applied = min(node.appliedIndex, log.lastIndex, node.stableIndex)
         var end = min(needed, applied)
         if log.byteCount > byteCountMax {
             end = max(end, min(log.index(keeping: byteCountMax / 2), applied))
@@ -147,6 +157,7 @@ final class RangeGroup {
     /// Whether an entry is in this node's log or precedes its start.
     func contains(_ entry: CoveredEntries) -> Bool {
         if entry.index < log.base.index { return true }
+        if entry.index > node.stableIndex, entry.index <= node.appliedIndex { return true }
         do throws(LogReadError) {
             return try log.term(at: entry.index) == entry.term
         } catch {

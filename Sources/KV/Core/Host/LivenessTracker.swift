@@ -106,11 +106,14 @@ struct LivenessTracker: ~Copyable {
         var changes: [EpochChange] = []
         for node in nodeRegistry.alive where node != own {
             // Behind a broken link, `ServingMajority` decides which of the two ends has to go.
-            let isExcused = view?.detoured.contains(node) == true
+            let isExcused = view?.detoured.contains(node) == true || view?.isReuniting == true
             let added = min(elapsed, now - heardAt[node, default: .zero])
             let silence = isExcused ? .zero : silences[node, default: .zero] + added
             silences[node] = silence
-            guard silence >= RangeLimits.workerStallMax, let known = nodeRegistry[node],
+            // Behind a backlog on a thin link, a node may not know whom to ask for a lease.
+            let isLagging = view?.lagging.contains(node) == true
+            let limit = isLagging ? ConnectivityLimits.catchUpStallMax : RangeLimits.workerStallMax
+            guard silence >= limit, let known = nodeRegistry[node],
                 let fence = change(.fence, node, known.epoch, at: now)
             else { continue }
             changes.append(fence)

@@ -1,25 +1,26 @@
 import Base
 
-/// Tracks the offset between a range's time and this host's clock.
+/// Tracks the offset between a range's time and this host's steady time (`NodeClock`).
 ///
 /// Each entry carries the time of the leader that wrote it, and whatever expires by that time
 /// expires on all replicas. If a new leader wrote its own clock's time, a clock that is ten minutes
 /// fast would shorten every session by ten minutes. Each replica therefore tracks the range's
-/// offset and continues from it when it becomes leader. The leader slews towards its own clock by 1
-/// % of the elapsed time.
+/// offset and continues from it when it becomes leader. The leader slews towards the cluster time
+/// by 1 % of the elapsed time. It gains at most `gainMax`, which delayed entries may have cost.
 ///
 /// ```
-///   following: entry time - own clock = lead        leading: own clock + lead, lead -> 0
+///   following: entry time - own clock = lead        leading: own clock + lead
 /// ```
 /// The entries that a replica receives after a restart may be as old as the node's downtime. The
 /// range is therefore not assumed to be behind until an entry mentions this node's current epoch,
-/// which proves that the entry is recent. A node that was down for days continues from its own
-/// clock, limited to the time that a majority of the voters' clocks has reached. Owned by a
+/// which proves that the entry is recent. A node that was down for days continues from the
+/// time that `PeerClocks` estimates. Owned by a
 /// `RangeReplica`.
 package struct RangeClock {
     /// Milliseconds.
     private static var slewInterval: UInt64 { 1_000 }
     private static var slewDivisor: UInt64 { 100 }
+    private static var gainMax: Int64 { 10_000 }
     /// The milliseconds by which an election delays an entry.
     private static var entryDelays: ClosedRange<Int64> { 250...5_000 }
 
@@ -58,9 +59,15 @@ package struct RangeClock {
         (isInformed, hasLed) = (flags & 1 != 0, flags & 2 != 0)
     }
 
-    /// The current range time, for a replica that is the leader.
-    package mutating func time(at now: Instant, _ hostTime: WallTime) -> WallTime {
-        slew(to: 0, now)
+    /// The current range time, for a replica that is the leader. `clusterLead` is nil for `system`,
+    /// which sets the cluster time.
+    package mutating func time(
+        at now: Instant, _ hostTime: WallTime, clusterLead: @autoclosure () -> Int64? = 0
+    ) -> WallTime {
+        if now.nanoseconds(since: slewedAt) >= Self.slewInterval * 1_000_000 {
+            let wanted = clusterLead() ?? (lead <= Self.gainMax ? 0 : lead)
+            slew(to: wanted &- lead <= Self.gainMax ? wanted : lead, now)
+        }
         return Self.shift(hostTime, by: lead)
     }
 
@@ -90,15 +97,17 @@ package struct RangeClock {
     }
 
     /// Called when the replica becomes leader after an entry written at `time`. The host's clock is
-    /// `ownLead` milliseconds ahead of a majority of the voters' clocks.
+    /// `ownLead` milliseconds ahead of the cluster time.
     package mutating func takeOver(
-        from time: WallTime, ownLead: UInt64, at now: Instant, _ hostTime: WallTime
+        from time: WallTime, ownLead: Int64, at now: Instant, _ hostTime: WallTime
     ) {
-        let knowsNothing = !isInformed && !hasLed && lead == 0
-        if knowsNothing, ownLead > 0 { (lead, slewedAt) = (-Int64(clamping: ownLead), now) }
+        // Old entries have shown no more than a lower bound.
+        if !isInformed, !hasLed {
+            (lead, slewedAt) = (lead > 0 ? max(lead, -ownLead) : -ownLead, now)
+        }
         // The only entry that has informed this replica may have been delayed. If that explains the
         // distance to the majority's clocks, follow them: the range's time would otherwise go back.
-        let majority = -Int64(clamping: ownLead)
+        let majority = -ownLead
         let lag = majority &- lead
         if isInformed, !hasLed, lag >= Self.entryDelays.lowerBound, lag <= delayMax {
             (lead, slewedAt) = (majority, now)

@@ -106,7 +106,7 @@ extension RangeHost {
         else { return }
         // An idle range has few entries, and one that an election has delayed would set its time
         // back.
-        if !replica.isLeading { replica.clock.hear(grant.time, at: now, wallTime) }
+        if !replica.isLeading { replica.clock.hear(grant.time, at: now, steadyTime) }
         replica.lease.recordGrant(
             until: askedAt + .milliseconds(Int64(min(grant.milliseconds, 60_000))),
             behind: grant.commitIndex, grant.time, at: now)

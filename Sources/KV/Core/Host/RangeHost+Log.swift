@@ -21,7 +21,10 @@ extension RangeHost {
 
     /// The timestamp that the leader writes into an entry now. It is constant within a turn.
     func time(of replica: RangeReplica) -> WallTime {
-        max(replica.time, replica.clock.time(at: now, wallTime))
+        let time = replica.clock.time(
+            at: now, steadyTime,
+            clusterLead: replica.descriptor.id == .system ? nil : clock?.clusterLead ?? 0)
+        return max(replica.time, time)
     }
 
     /// The payload of an item. Valid until the replica's next turn.
@@ -131,7 +134,7 @@ extension RangeHost {
             sendBuffer.versions.require(version, for: entry.range)
             replica.version = max(replica.version, version)
             replica.time = max(replica.time, time)
-            if !replica.isLeading { replica.clock.hear(time, at: now, wallTime) }
+            if !replica.isLeading { replica.clock.hear(time, at: now, steadyTime) }
         } catch {
             invariantFailed("an entry of \(replica.descriptor.id) has no header")
         }
@@ -181,7 +184,7 @@ extension RangeHost {
     /// current epoch.
     private func observeEpoch(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
         guard !replica.isLeading, node == address.node, epoch == self.epoch else { return }
-        replica.clock.observeOwnEpoch(replica.time, at: now, wallTime)
+        replica.clock.observeOwnEpoch(replica.time, at: now, steadyTime)
     }
 
     private func applyCommands(

@@ -235,7 +235,8 @@ extension RangeHost {
         if hadOwners { requireOwnerResync(replica) }
         replica.lastRequest = nil
         if update.isHere {
-            replica.clock.takeOver(from: replica.time, ownLead: update.clockLead, at: now, wallTime)
+            replica.clock.takeOver(
+                from: replica.time, ownLead: update.clockLead, at: now, steadyTime)
             placement.placeSoon()
             reportSoon()
             beginGranting(replica)
@@ -244,7 +245,11 @@ extension RangeHost {
                 liveness.beginLeading(at: now, leasedUntil: replica.lease.until)
             }
         }
-        if update.isHere, let endedEpoch { fence(address.node, through: endedEpoch, in: replica) }
+        // A repeated fence would restart the wait of postponed wills.
+        let isFenced = replica.descriptor.id.store == .inbox && hasFencedEarlierEpochs(replica)
+        if update.isHere, !isFenced, let endedEpoch {
+            fence(address.node, through: endedEpoch, in: replica)
+        }
         if update.isHere {
             fenceEnded(in: replica)
             // The previous leader may not have done this yet.

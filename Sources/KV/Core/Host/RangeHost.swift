@@ -56,6 +56,9 @@ package final class RangeHost {
     /// Measures load, and decides on splits and moves; see `RangeHost+Balancing`.
     var balancer = Balancer()
     var wallTime = WallTime.zero
+    var steadyTime = WallTime.zero
+    /// Nil in tests that pass the times to `turn` themselves.
+    package var clock: NodeClock?
     /// The time of the last frame or turn.
     var now = Instant.zero
     /// This node's current epoch.
@@ -237,10 +240,10 @@ package final class RangeHost {
 
     /// Applies the items that arrived before this call, at most `RangeLimits.appliedPerTurn`
     /// commands. Returns whether more work is ready.
-    package func turn(now: Instant, wallTime: WallTime) -> Bool {
+    package func turn(now: Instant, wallTime: WallTime, steadyTime: WallTime? = nil) -> Bool {
         turnNumber += 1
         self.now = now
-        self.wallTime = wallTime
+        (self.wallTime, self.steadyTime) = (wallTime, steadyTime ?? wallTime)
         if !delayed.isEmpty { delayed.send(through: turnNumber, sendBuffer) }
         injectSplit()
         if balancer.schedule.nextDue <= now { runBalancer() }
@@ -249,7 +252,7 @@ package final class RangeHost {
             reviewChangeRequests()
         }
         if !active.isEmpty { work() }
-        if earliestDue <= wallTime { proposeDue() }
+        if earliestDue <= self.steadyTime { proposeDue() }
         if leasesDue <= now { runPeriodicTasks() }
         if checkpointer.hasReplacements { replaceIfPossible() }
         if checkpointer.nextReview <= now { checkpointer.review(replicas, now: now) }
@@ -311,13 +314,13 @@ package final class RangeHost {
 
     /// When `turn` should next be called if nothing arrives. May be too early, but is never too
     /// late.
-    package func nextDeadline(now: Instant, wallTime: WallTime) -> Instant {
+    package func nextDeadline(now: Instant, steadyTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
         var due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
         due = min(due, checkpointer.nextReview)
         if earliestDue == .distantFuture { return due }
         let wait =
-            earliestDue > wallTime ? earliestDue.milliseconds - wallTime.milliseconds : 0
+            earliestDue > steadyTime ? earliestDue.milliseconds - steadyTime.milliseconds : 0
         return min(due, now + .milliseconds(Int64(clamping: wait)))
     }
 
@@ -334,7 +337,7 @@ package final class RangeHost {
 
     private func proposeDue(of replica: RangeReplica) {
         if replica.isDueProposed || !replica.isLeading || replica.isFrozen { return }
-        guard replica.due <= wallTime else {
+        guard replica.due <= steadyTime else {
             earliestDue = min(earliestDue, replica.due)
             return
         }

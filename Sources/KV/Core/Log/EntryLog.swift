@@ -17,7 +17,7 @@ package final class EntryLog {
     /// The existing segments and their sizes. The last one is being written.
     private var sizes: [(number: UInt64, size: Int)]
     /// The size up to which the newest segment has been fsynced.
-    private var syncedSize = 0
+    private var syncedSize = 0 { didSet { disk.syncedMark = syncedMark } }
     private var seed: UInt32 = 0
     private var head = ByteWriter()
     private let segmentBytesMax: Int
@@ -25,20 +25,24 @@ package final class EntryLog {
     /// The total size of all segments. It determines disk usage and startup time.
     package var byteCount: Int { sizes.reduce(0) { $0 + $1.size } }
     package var segmentCount: Int { sizes.count }
+    package var syncedMark: LogMark { LogMark(segment: sizes.last?.number ?? 0, size: syncedSize) }
     /// Whether anything has been written since the last fsync.
     package var isDirty: Bool { size > syncedSize }
 
-    /// Opens the existing log or creates a new one. Check `damage` before using any range.
+    /// Opens the existing log or creates a new one. Check `damage` before using any range. `check`
+    /// can refuse the log before any file is changed.
     package static func open(
         _ disk: any LogDisk, as identity: LogIdentity,
-        segmentBytesMax: Int = LogLimits.segmentBytesMax
+        segmentBytesMax: Int = LogLimits.segmentBytesMax,
+        check: (LogRecovery) throws(StoreError) -> Void = { _ throws(StoreError) in }
     ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
         let reader = try LogReader(disk, identity: identity)
+        try check(reader.recovery)
         if let unused = reader.unused { try disk.remove(unused) }
         // This also fsyncs data that a store without fsync had left in the page cache.
         if let newest = reader.sizes.last { try disk.truncate(newest.number, to: newest.size) }
         let log = EntryLog(disk, identity, reader.table, reader.sizes, segmentBytesMax)
-        try log.beginSegment()
+        try log.beginSegment(after: reader.recovery.lostMark)
         // Keep the evidence of corruption until the replicas have been told that they lost data.
         if reader.recovery.damage.isEmpty { try log.removeCovered() }
         return (log, reader.recovery)
@@ -209,9 +213,9 @@ package final class EntryLog {
     }
 
     /// Starts a new segment. The current one must have been fsynced, because a fault in any segment
-    /// but the newest counts as corruption.
-    private func beginSegment() throws(StoreError) {
-        let previous = sizes.last
+    /// but the newest counts as corruption. After a `lost` length, the header keeps the evidence.
+    private func beginSegment(after lost: LogMark? = nil) throws(StoreError) {
+        let previous = lost.map { (number: $0.segment, size: $0.size) } ?? sizes.last
         let number = (previous?.number ?? 0) + 1
         seed = GroupHead.seed(segment: number, identity: identity)
         var summary = ByteWriter(capacity: 4_096)

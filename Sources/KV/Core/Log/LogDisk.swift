@@ -45,6 +45,9 @@ package protocol LogDisk: AnyObject {
     func truncate(_ segment: UInt64, to size: Int) throws(StoreError)
 
     func remove(_ segment: UInt64) throws(StoreError)
+    /// A length that the log has been synced to, kept apart from the segments. It is written
+    /// without a sync, so a power failure may set it back.
+    var syncedMark: LogMark { get set }
 }
 
 /// The behaviour of a disk without direct writes.

@@ -27,8 +27,19 @@ struct LogReader {
         self.identity = identity
         let numbers = try disk.segments()
         for number in numbers { try readSegment(number, isNewest: number == numbers.last) }
+        checkLength()
         markDamaged()
         try collect()
+    }
+
+    /// A short file looks like an interrupted write, but no interruption loses what was synced.
+    private mutating func checkLength() {
+        recovery.end = sizes.last.map { LogMark(segment: $0.number, size: $0.size) } ?? .zero
+        let mark = disk.syncedMark
+        guard recovery.end < mark else { return }
+        let size = recovery.end.segment == mark.segment ? recovery.end.size : 0
+        report(mark.segment, size, "is missing or truncated: \(mark.size) bytes had been synced")
+        (recovery.lostMark, recovery.cut, isLost) = (mark, nil, true)
     }
 
     private mutating func report(_ segment: UInt64, _ offset: Int, _ problem: String) {

@@ -1,4 +1,5 @@
 import Base
+import Raft
 
 /// The contents of a log as found when it is opened, possibly after a crash or power failure.
 package struct LogRecovery: Sendable {
@@ -66,6 +67,10 @@ package struct LogRecovery: Sendable {
     /// Empty if the log is intact. Otherwise, quarantine the ranges that have `isDamaged` set.
     package var damage: [Damage] = []
     package var cut: Cut?
+    /// The end of the last whole group.
+    package var end = LogMark.zero
+    /// Set if the log ends before this length, to which it had been synced. That is also `damage`.
+    package var lostMark: LogMark?
 
     /// Marks every replica that has held entries as damaged, because the state that its log
     /// continues from is gone.
@@ -73,6 +78,22 @@ package struct LogRecovery: Sendable {
         for index in ranges.indices where !ranges[index].hasVotedOnly {
             ranges[index].isDamaged = true
         }
+    }
+
+    /// The span of the ranges' last times, or nil if no range has had an entry.
+    func lastTimes(after states: [AppliedState]) -> ClosedRange<WallTime>? {
+        let times: [WallTime] = states.map { state -> WallTime in
+            let entries = ranges.first { $0.id == state.descriptor.id }?.entries ?? []
+            let last = entries.last {
+                $0.kind == Raft.EntryKind.command.rawValue && !$0.bytes.isEmpty
+            }
+            let bytes = last?.bytes ?? []
+            var reader = ByteReader(bytes.span.bytes)
+            return max(
+                state.time, (try? LogEntry.readHead(bytes.span.bytes, &reader).time) ?? .zero)
+        }.filter { $0 != .zero }
+        guard let first = times.min(), let last = times.max() else { return nil }
+        return first...last
     }
 
     /// Whether data is permanently lost: a damaged range has no other replica. Damaged replicas of

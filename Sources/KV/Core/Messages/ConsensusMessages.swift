@@ -104,9 +104,9 @@ package struct Leadership: Equatable, Sendable {
     package var term: UInt64
     package var isHere: Bool
     package var leader: NodeID?
-    /// For a leader: the milliseconds by which this node's clock is ahead of a majority of the
-    /// voters' clocks.
-    package var clockLead: UInt64 = 0
+    /// For a leader: the milliseconds by which this node's steady time is ahead of the cluster
+    /// time.
+    package var clockLead: Int64 = 0
 
     package init(range: RangeID, term: UInt64, isHere: Bool, leader: NodeID?) {
         self.range = range
@@ -120,7 +120,7 @@ package struct Leadership: Equatable, Sendable {
         writer.append(bigEndian: term)
         writer.append(isHere ? 1 : 0)
         writer.append(bigEndian: leader?.rawValue ?? 0)
-        writer.append(bigEndian: clockLead)
+        writer.append(bigEndian: UInt64(bitPattern: clockLead))
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -129,7 +129,7 @@ package struct Leadership: Equatable, Sendable {
         isHere = try reader.readUInt8(bytes) != 0
         let node = try reader.readUInt64(bytes)
         leader = node == 0 ? nil : NodeID(node)
-        clockLead = try reader.readUInt64(bytes)
+        clockLead = Int64(bitPattern: try reader.readUInt64(bytes))
     }
 }
 

@@ -6,8 +6,8 @@ package enum RoleLimits {
     package static let openAdmissionsMax = 64
     /// An admitted node whose epoch has not begun is forgotten after this long out of reach.
     package static let joinSilenceMax = Duration.seconds(10)
-    /// A front node that has been unable to serve for this long joins again. The cluster may have
-    /// forgotten it and moved to other addresses.
+    /// A front node that has been unable to serve for this long joins again, if it reaches the
+    /// nodes that store data.
     package static let rejoinAfter = Duration.seconds(30)
     /// A recovery fences this many further epochs of a front node's ID. They count seconds.
     static let epochLeap: UInt64 = 1 << 32

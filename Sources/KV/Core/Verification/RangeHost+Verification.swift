@@ -64,11 +64,11 @@ extension RangeHost {
     func runVerifier() {
         var schedule = verifier.schedule
         let ranges = replicas.map(\.descriptor.id)
-        for range in schedule.takeDue(among: ranges, at: wallTime) {
+        for range in schedule.takeDue(among: ranges, at: steadyTime) {
             _ = beginVerification(of: range, now: now, wallTime: wallTime)
         }
         verifier.schedule = schedule
-        var due = schedule.wait(for: ranges, at: wallTime).map { now + $0 } ?? .distantFuture
+        var due = schedule.wait(for: ranges, at: steadyTime).map { now + $0 } ?? .distantFuture
         for replica in replicas {
             finishIfComplete(replica)
             due = min(due, round(of: replica)?.deadline ?? .distantFuture)

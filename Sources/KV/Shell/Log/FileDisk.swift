@@ -8,18 +8,25 @@ package final class FileDisk: LogDisk {
     private let folder: String
     private let writesDirectly: Bool
     private var newest: SegmentFile?
+    private let marks: MarkFile?
     /// Deleting a large file can take the disk a tenth of a second. The log does not wait for it.
     private let deletions = BlockingPool(threadCount: 1, queueLimit: 1_024)
 
     /// The folder must exist. Without `writesDirectly`, the disk behaves as it does on a file
     /// system that refuses direct writes.
-    package init(folder: String, writesDirectly: Bool = true) {
+    package init(folder: String, writesDirectly: Bool = true, marks: MarkFile? = nil) {
+        self.marks = marks
         self.folder = folder
         self.writesDirectly = writesDirectly
         for path in removedPaths { delete(path) }
     }
 
     deinit { deletions.stop() }
+
+    package var syncedMark: LogMark {
+        get { marks?.mark ?? .zero }
+        set { marks?.mark = newValue }
+    }
 
     package func path(of segment: UInt64) -> String {
         let digits = String(segment, radix: 16)

@@ -28,6 +28,8 @@ final class LogSubmitter: LogPort {
 
     func write(_ batch: LogBatch) { waiting.append(batch) }
 
+    var syncedMark: LogMark { log.syncedMark }
+
     /// Returns the written batches to the machine. The thread's come first, because the ring starts
     /// a write only after the thread has reported all of its own.
     func deliver(to machine: ConsensusMachine) {

@@ -80,6 +80,8 @@ package final class LogWriter: @unchecked Sendable {
     private let sharedStatus = Guarded<Status>(Status())
     private let syncTimes = Guarded(LatencyHistogram())
     private let currentSize = AtomicCells(count: 1)
+    /// The segment in the upper half, and its synced size in the lower.
+    private let synced = AtomicCells(count: 1)
     private let thread = BlockingPool(threadCount: 1, queueLimit: 2)
     package let metrics = LogMetrics()
 
@@ -109,6 +111,11 @@ package final class LogWriter: @unchecked Sendable {
     package var status: Status { sharedStatus.withLock { $0 } }
     /// The size of the log in bytes. `status` changes only when segments are added or removed.
     package var byteCount: UInt64 { currentSize.load(0) }
+    var syncedMark: LogMark {
+        let packed = synced.load(0)
+        return LogMark(segment: packed >> 32, size: Int(packed & 0xFFFF_FFFF))
+    }
+
     package var syncLatency: LatencyHistogram { syncTimes.withLock { $0 } }
     /// The bytes of the batches that have been submitted but not started.
     package var waitingBytes: Int { queue.withLock { $0.byteCount } }
@@ -298,6 +305,8 @@ package final class LogWriter: @unchecked Sendable {
 
     private func recordSync(since start: Instant) {
         lastSync = start
+        let mark = log.syncedMark
+        synced.publish(0, mark.segment << 32 | UInt64(UInt32(clamping: mark.size)))
         let length = now().nanoseconds(since: start)
         syncTimes.withLock { $0.record(nanoseconds: length) }
         metrics.recordSync()

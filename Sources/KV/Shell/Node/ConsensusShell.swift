@@ -113,7 +113,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// Sends the gossip address to a node that became reachable. Other link events are ignored,
     /// because consensus retries lost messages itself.
     package func linkEvent(_ event: LinkEvent) {
-        guard case .reachable(let other, _) = event, let gossip else { return }
+        guard case .reachable(let other, _) = event else { return }
+        machine.sendHealth(to: other)
+        guard let gossip else { return }
         // Front nodes that start together would find each other first, and then stop searching.
         if cluster?.options.front != nil, nodeRegistryLinks.nodeRegistry.isFront(other) { return }
         sendBuffer.send(.gossipAddress, to: WorkerAddress(node: other, worker: .consensus)) {
@@ -131,7 +133,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             return
         }
         if gossip?.fired(token) == true { return }
-        machine.tick(wallTime: loop.wallTime)
+        machine.tick(now: loop.now, wallTime: loop.wallTime)
+        if let peer = machine.health.outdatedBy { store.retire(outdatedBy: peer) }
         if let links { machine.noteStalledPeers(links.awaitsHandshake) }
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
@@ -142,7 +145,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     private func publishMetrics() {
         nextMetrics = loop.now + .seconds(1)
-        store.updateMetrics(machine.metrics, lag: machine.replicationLag, links: links?.counters)
+        store.memory.review(machine.health.witness, isClustered: cluster != nil)
+        store.updateMetrics(
+            machine.metrics, health: machine.health.status, lag: machine.replicationLag,
+            links: links?.counters)
     }
 
     private func scheduleTick() {
@@ -195,7 +201,12 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     package func received(
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
-        gossip?.received(connection, bytes) ?? links?.received(connection, bytes) ?? bytes.count
+        if let count = gossip?.received(connection, bytes) { return count }
+        let count = links?.received(connection, bytes) ?? bytes.count
+        if count < bytes.count, let node = links?.sender(on: connection) {
+            machine.hearBytes(from: node)
+        }
+        return count
     }
     package func closed(_ connection: ConnectionID, reason: CloseReason) {
         if gossip?.closed(connection) == true { return }

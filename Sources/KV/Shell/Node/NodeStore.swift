@@ -22,6 +22,9 @@ package struct NodeStoreOptions: Sendable {
     /// Restarts the process after the state store was found damaged: see `StateRepair`.
     package var restart: (@Sendable (_ reason: String) -> Void)?
 
+    /// Stops the node, whose directory a peer has shown to be an old copy.
+    package var retire: @Sendable (_ reason: String) -> Void = { exitProcess(because: $0) }
+
     package init(directory: DataDirectory, now: @escaping @Sendable () -> Instant) {
         self.directory = directory
         self.now = now
@@ -46,6 +49,8 @@ package final class NodeStore: RangeSource, Sendable {
     /// The contents of the log beyond those states.
     package let recovery: LogRecovery
     package let log: LogWriter
+    package let memory: NodeMemory
+    private let retirements = AtomicCells(count: 1)
     private let state: RocksStateStore
     private let reader: StateReader
     /// A single thread that writes checkpoints one at a time and also frees them.
@@ -95,15 +100,9 @@ package final class NodeStore: RangeSource, Sendable {
         repair = StateRepair(directory, restart: options.restart)
         (state, discardedDamage) = try repair.open(options.rocks)
         keepsDamagedFiles = repair.keepsDamagedFiles
-        let disk = FileDisk(folder: directory.logPath)
         let isMarked = try AppliedState.isMarked(state)
-        // The log is created before the state is marked, so a marked state always has a log.
-        if isMarked, try disk.segments().isEmpty {
-            throw StoreError(
-                .corruption, directory.logPath,
-                "is empty, but the state has ranges: is its volume mounted? If the log is lost, "
-                    + "start with an empty data directory (in a cluster, as a new node)")
-        }
+        var found = try AppliedState.all(in: state)
+        let opened = try Self.openLog(options, found, isMarked: isMarked)
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
         exports = ExportThread(state, now: options.now)
@@ -116,21 +115,9 @@ package final class NodeStore: RangeSource, Sendable {
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
         self.written = written
-        let opened = try EntryLog.open(
-            disk,
-            as: LogIdentity(
-                cluster: directory.identity.cluster, node: directory.identity.node),
-            segmentBytesMax: options.segmentBytesMax)
         var recovered = opened.recovery
         if discardedDamage != nil { recovered.abandonReplicas() }
         recovery = recovered
-        var found = try AppliedState.all(in: state)
-        if let damage = opened.recovery.damage.first,
-            opened.recovery.isFinal(for: found, on: directory.identity.node)
-        {
-            throw StoreError(
-                .corruption, damage.path, "at byte \(damage.offset): \(damage.problem)")
-        }
         // A node whose replicas have all been removed must not create the initial ranges again.
         if !isMarked, found.isEmpty {
             if let range = opened.recovery.ranges.first {
@@ -144,12 +131,59 @@ package final class NodeStore: RangeSource, Sendable {
         }
         if !isMarked { try AppliedState.begin(state, with: found) }
         states = found
+        memory = NodeMemory(directory, found, recovered)
         let cluster = WorkerIndex(UInt16(loops - 1))
         log = LogWriter(
             opened.log, syncInterval: options.syncInterval, now: options.now
         ) { batch in
             written.put(batch, worker: cluster, token: batch.token)
         }
+    }
+
+    /// Throws if the log has lost data of which no other node has a copy.
+    private static func openLog(
+        _ options: NodeStoreOptions, _ states: [AppliedState], isMarked: Bool
+    ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
+        let directory = options.directory
+        let owner = LogIdentity(cluster: directory.identity.cluster, node: directory.identity.node)
+        let disk = FileDisk(folder: directory.logPath, marks: MarkFile(in: directory.path, owner))
+        // The log is created before the state is marked, so a marked state always has a log.
+        if isMarked, try disk.segments().isEmpty {
+            throw StoreError(
+                .corruption, directory.logPath,
+                "is empty, but the state has ranges: is its volume mounted? If the log is lost, "
+                    + "start with an empty data directory (in a cluster, as a new node)")
+        }
+        func failure(_ damage: LogRecovery.Damage, _ remedy: String = "") -> StoreError {
+            StoreError(
+                .corruption, damage.path, "at byte \(damage.offset): \(damage.problem)" + remedy)
+        }
+        // The other replicas of such a range could not elect a leader that rebuilds this one.
+        let isNeeded = states.contains { $0.members.voters == [owner.node] } || !isMarked
+        let opened = try EntryLog.open(disk, as: owner, segmentBytesMax: options.segmentBytesMax) {
+            recovery throws(StoreError) in
+            guard isNeeded, recovery.lostMark != nil, let damage = recovery.damage.last else {
+                return
+            }
+            throw failure(damage, "; " + lossRemedy(directory.path))
+        }
+        if let damage = opened.recovery.damage.first,
+            opened.recovery.isFinal(for: states, on: owner.node)
+        {
+            throw failure(damage)
+        }
+        return opened
+    }
+
+    static func lossRemedy(_ path: String) -> String {
+        "restore a backup, or delete \(path)/\(MarkFile.name) to start without the lost writes"
+    }
+
+    /// Ends the node for good, because `peer` has seen a later state of it. Any thread may call
+    /// this.
+    package func retire(outdatedBy peer: NodeID) {
+        guard retirements.add(0, 1) == 0 else { return }
+        options.retire(directory.markOutdated(by: peer))
     }
 
     /// Supplies the loops' handles once the loops are running.
@@ -327,10 +361,13 @@ package final class NodeStore: RangeSource, Sendable {
     package var metrics: StoreMetrics { sharedMetrics.withLock { $0 } }
 
     /// Publishes the cluster loop's metrics. A reader thread adds RocksDB's, which may block.
-    func updateMetrics(_ consensus: ConsensusMetrics, lag: [RangeID: UInt64], links: LinkCounters?)
-    {
+    func updateMetrics(
+        _ consensus: ConsensusMetrics, health: MachineHealth.Status, lag: [RangeID: UInt64],
+        links: LinkCounters?
+    ) {
         sharedMetrics.withLock { metrics in
             metrics.consensus = consensus
+            metrics.health = health
             metrics.replicationLag = lag
             metrics.links = links
         }
@@ -344,6 +381,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// Flushes the queued writes and releases the directory. Call it after the loops have exited.
     package func stop() {
         log.stop()
+        memory.stop()
         snapshots.stop()
         exports.stop()
         checkpoints.stop()

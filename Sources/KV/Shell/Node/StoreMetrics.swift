@@ -9,6 +9,7 @@ package struct StoreMetrics: Sendable {
     /// The links of the cluster loop, which carry the Raft messages.
     package var links: LinkCounters?
     package var rocks = RocksMetrics()
+    package var health = MachineHealth.Status()
 }
 
 /// Values of RocksDB's properties.

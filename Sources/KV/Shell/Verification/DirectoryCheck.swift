@@ -30,6 +30,7 @@ package struct DirectoryCheck {
         let lock = try Self.lock(path)
         try check { _ throws(StoreError) in _ = try DataDirectory.checkFormat(path) }
         try check { _ throws(StoreError) in _ = try DataDirectory.nodes(in: path) }
+        try check { _ throws(StoreError) in try DataDirectory.checkCurrent(path) }
         var log: LogRecovery?
         try check { check throws(StoreError) in log = try check.readLog() }
         try check { check throws(StoreError) in try check.readState(log) }
@@ -71,9 +72,13 @@ package struct DirectoryCheck {
 
     private mutating func readLog() throws(StoreError) -> LogRecovery {
         let identity = try DataDirectory.readIdentity(path)
-        let log = try EntryLog.inspect(
-            ReadOnlyLogDisk(folder: path + "/log"),
-            as: LogIdentity(cluster: identity.cluster, node: identity.node))
+        let owner = LogIdentity(cluster: identity.cluster, node: identity.node)
+        let disk = ReadOnlyLogDisk(folder: path + "/log")
+        disk.syncedMark = MarkFile(in: path, owner).mark
+        let log = try EntryLog.inspect(disk, as: owner)
+        if log.lostMark != nil {
+            notes.append("if no other node has a copy, " + NodeStore.lossRemedy(path))
+        }
         faults += log.damage.map(\.description)
         if let cut = log.cut {
             notes.append("\(cut.path) ends with an interrupted write, which the next start removes")

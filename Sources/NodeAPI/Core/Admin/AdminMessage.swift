@@ -58,7 +58,7 @@ package struct AdminMessage: Equatable, Sendable {
         qos = view.fields.qos
         retain = view.fields.retain
         expirySeconds = view.fields.expirySeconds
-        publishedAt = view.fields.publishedAt.milliseconds
+        publishedAt = view.fields.wallTime.milliseconds
         publisher = record.array(view.clientID)
         self.properties = properties
         payload = record.array(view.payload)

@@ -21,7 +21,7 @@ package struct RetainedPreview: Equatable, Sendable {
         payload = record.array(
             ByteRange(offset: Int(view.payload.offset), count: min(count, Self.payloadBytesMax)))
         (payloadBytes, recordBytes) = (count, record.byteCount)
-        publishedAt = view.fields.publishedAt.milliseconds
+        publishedAt = view.fields.wallTime.milliseconds
         self.expiresAt = expiresAt
     }
 

@@ -50,6 +50,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case frontNodes, storeNodes
     // Budgets.
     case memoryBuffered, memoryBufferBudget, queueBudgetUsed, queueBudget, rangesUsed
+    // The machine.
+    case clockJumps, clockSkew, diskSlow
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -304,6 +306,14 @@ package enum MetricTable {
         MetricDescriptor(
             .damagedStateKept, "damaged_state_kept", .gauge,
             "1 from the replacement of a damaged state store until state/damaged is deleted."),
+        MetricDescriptor(
+            .clockJumps, "clock_jumps", .counter, "Steps of the system clock by a second or more."),
+        MetricDescriptor(
+            .clockSkew, "clock_skew_seconds", .gauge,
+            "The distance of this node's clock from the other nodes'; 0 up to two seconds."),
+        MetricDescriptor(
+            .diskSlow, "disk_slow", .gauge,
+            "1 while the disk hangs, or is far slower than those of the other nodes."),
     ]
 
     private static let eventRows = [

@@ -62,6 +62,7 @@ package final class NodeAssembly {
                 atLeast: EventLevel(levels.events), clock: { EventLoop.clock },
                 write: environment.logEvent)
         ]
+        options.log = environment.log
         options.notice = { [log = environment.log, adminGateway] text in
             log(.notice, text)
             adminGateway.note(obstacle: text)

@@ -56,7 +56,9 @@ extension WorkerShell: LinkOwner {
             worker.nodeRequestedJoin(.storing(hello.identity.address.node), from: address)
         case .admissionRequested(let request, let address):
             worker.nodeRequestedJoin(.front(request), from: address)
-        case .refusedBy(_, let verdict, _): if verdict == .removed { endMembership() }
+        case .refusedBy(let node, let verdict, _):
+            if verdict == .removed { endMembership() }
+            if verdict == .outdated, !options.isFront { options.store?.retire(outdatedBy: node) }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
             worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
@@ -127,6 +129,9 @@ extension WorkerShell: LinkOwner {
         worker.reviewCluster(hasLink: links.isReachable)
         guard options.isFront else { return }
         let (registry, view) = (worker.host.nodeRegistry, worker.host.clusterView)
+        if let plan = options.cluster {
+            options.search?.setSearching(view.lacksStores(of: registry), plan, waking: loop.handle)
+        }
         if worker.shouldRejoin(registry, view, now: loop.now) {
             options.mustRejoin("this front node cannot reach a serving majority")
         }
@@ -152,7 +157,15 @@ extension WorkerShell: LinkOwner {
     func followSeeds() {
         guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
         for response in search.take() where !links.isReachable(response.node) {
-            worker.nodeAddressLearned(response.node, from: response.address)
+            let registry = worker.host.nodeRegistry
+            let isMember = response.cluster == options.cluster?.cluster
+            if options.isFront, worker.host.clusterView.lacksStores(of: registry),
+                !isMember || registry[response.node] == nil
+            {
+                options.mustRejoin("this front node's seeds name a node that it does not know")
+            } else if isMember {
+                worker.nodeAddressLearned(response.node, from: response.address)
+            }
         }
     }
 

@@ -11,6 +11,7 @@ extension WorkerShell {
             worker.traffic(ofListener: $0.offset, named: $0.element.name)
         }
         snapshot.sumClientBytes()
+        snapshot[.clockJumps] = machine.jumps
         if let links {
             add(links.counters, to: &snapshot)
             snapshot[.linkBacklogBytes] = UInt64(clamping: links.backlog)
@@ -24,6 +25,8 @@ extension WorkerShell {
         guard loop.worker == WorkerIndex(0) else { return }
         if let counters = metrics.links { add(counters, to: &snapshot) }
         fillLog(store.log, &snapshot)
+        snapshot[.clockSkew] = metrics.health.clockSkew.magnitude / 1_000
+        snapshot[.diskSlow] = metrics.health.isDiskSlow || metrics.health.isDiskHung ? 1 : 0
         snapshot[latency: .raftCommit] = metrics.consensus.commitLatency
         snapshot[.snapshotsSent] = metrics.consensus.snapshotsSent
         snapshot[.snapshotsInstalled] = metrics.consensus.snapshotsInstalled

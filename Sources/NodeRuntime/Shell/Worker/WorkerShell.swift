@@ -95,6 +95,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     var isLeaving = false
     var hasLeft = false
     private var nextTrim = Instant.zero
+    private(set) var machine = MachineWatch()
     /// When a full disk may next reclaim the space of messages that clients have consumed.
     private var nextDiskReclaim = Instant.zero
     /// When to next log that startup or shutdown is taking long.
@@ -149,7 +150,12 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.loaded?.pass()
         options.loaded?.wait()
         nextNotice = loop.now + .seconds(5)
-        if loop.worker.rawValue == 0 { measureMemory() }
+        if loop.worker.rawValue == 0 {
+            if let (milliseconds, isJump) = options.store?.memory.uncounted {
+                machine.start(uncounted: milliseconds, isJump: isJump).forEach(options.log)
+            }
+            measureMemory()
+        }
         links = options.cluster?.open(
             on: loop, owner: self, framing: LinkMailFraming(kind: MessageKind.linked.rawValue))
     }
@@ -551,6 +557,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.eventPublisher?.tick(now: loop.now)
         renewTicketSecrets()
         reviewCluster()
+        let health = options.store?.metrics.health ?? MachineHealth.Status()
+        machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
         let span =

@@ -118,6 +118,7 @@ package struct Configuration: Equatable, Sendable {
         package var balancer = BalancerConfiguration()
         /// How often each range is verified. Zero disables the schedule.
         package var verifyInterval = Duration.seconds(86_400)
+        package var closeClientsAfter = Duration.seconds(8)
         package var role = NodeRole.full
         package var voters = 3
         package var replicas = 7

@@ -105,6 +105,12 @@ package enum OptionTable {
                 + "replicas and voters of each range are spread over as many zones as possible.",
             where: { Configuration.Cluster.isZone($0) }),
         .duration(
+            "cluster.closeClientsAfter", \.cluster.closeClientsAfter,
+            .seconds(1)...(.seconds(3_600)),
+            .restart,
+            "How long a node without a majority, or with a hung disk, keeps its clients. A longer "
+                + "time rides out longer outages, and keeps clients on a cut-off node for longer."),
+        .duration(
             "cluster.verifyInterval", \.cluster.verifyInterval, .zero...(.seconds(365 * 86_400)),
             .restart,
             "How often the replicas of each range that this node leads are read and compared. "

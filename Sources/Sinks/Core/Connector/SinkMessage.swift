@@ -46,10 +46,13 @@ package struct SinkMessage: Sendable {
         self.payload = payload
     }
 
-    /// When the message was published.
+    /// The milliseconds from `id.time` to `time`: see `MessageRecordFields.wallOffset`.
+    package var wallOffset: Int64 = 0
+
+    /// The wall time at which the message was published.
     package var time: WallTime {
-        get { id.time }
-        set { id.time = newValue }
+        get { id.time.shifted(byMilliseconds: wallOffset) }
+        set { (id.time, wallOffset) = (newValue, 0) }
     }
 
     package func forEachUserProperty(

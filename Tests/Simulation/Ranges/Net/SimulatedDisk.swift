@@ -30,6 +30,8 @@ package final class SimulatedDisk: LogDisk {
     /// The checksum of all bytes appended so far, in order.
     package private(set) var writeChecksum: UInt32 = 0
 
+    package var syncedMark = LogMark.zero
+
     package init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
     package func path(of segment: UInt64) -> String { "segment \(segment)" }
@@ -83,6 +85,13 @@ package final class SimulatedDisk: LogDisk {
             throw crash()
         }
         files[segment] = nil
+    }
+
+    /// Cuts the newest segment to a fraction of its size, as a file system repair may.
+    package func loseTail(keepingPercent percent: Int) {
+        guard let bytes = files[newest]?.bytes else { return }
+        let size = bytes.count * percent / 100
+        files[newest] = File(bytes: Array(bytes.prefix(size)), syncedSize: size)
     }
 
     /// Flips one stored bit.

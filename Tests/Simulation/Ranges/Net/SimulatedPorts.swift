@@ -18,6 +18,10 @@ package final class SimulatedLogPort: LogPort {
 
     package func write(_ batch: LogBatch) { waiting.append(batch) }
 
+    package var syncedMark: LogMark { log.syncedMark }
+
+    package var isSyncing: Bool { !syncing.isEmpty }
+
     /// Moves log tails if the log has grown too long, as the node's shell does.
     func moveTails(by consensus: ConsensusMachine) {
         consensus.moveTails(of: log.rangesPinningOldest, logBytes: log.byteCount)

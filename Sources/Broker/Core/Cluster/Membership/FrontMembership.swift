@@ -21,11 +21,13 @@ package struct FrontMembership {
 
     package mutating func endAdmission(_ request: FrontRequest) { proposed.remove(request.ticket) }
 
-    /// Whether this front node should start again. Call it about once a second.
+    /// Whether this front node should start again. Call it about once a second. It waits for stores
+    /// that are away, because a restart would publish the wills of its clients.
     package mutating func shouldRejoin(_ registry: NodeRegistry, _ view: ClusterView, now: Instant)
         -> Bool
     {
-        let isCutOff = registry.nodes.isEmpty || view.service != .serving
+        let isCutOff =
+            registry.nodes.isEmpty || view.service != .serving && !view.lacksStores(of: registry)
         cutOffSince = isCutOff ? cutOffSince ?? now : nil
         return cutOffSince.map { $0 + RoleLimits.rejoinAfter <= now } ?? false
     }

@@ -37,8 +37,9 @@ extension Worker {
         for change in changes { report(.cluster(change)) }
         guard reportsClusterEvents else { return }
         reviewMembership()
-        // Losing the quorum is no error when all nodes are stopped together.
-        guard !isDraining else { return }
+        // Losing the quorum is no error when all nodes are stopped together. A hung disk looks like
+        // it.
+        guard !isDraining, !host.clusterView.isDiskHung else { return }
         let registry = host.nodeRegistry
         // A node behind a broken link still votes, even after it has been declared dead.
         let view = host.clusterView

@@ -13,15 +13,15 @@ import Policy
 /// stopped one by one, those that remain therefore drain their clients with wills as soon as a stop
 /// is about to end that quorum. The stopping node waits for them: see `StopDelay`.
 struct DrainController {
-    static var partitioned: EventCause {
-        EventCause("the node is cut off from the cluster's majority")
-    }
     static var majorityStops: EventCause { EventCause("the cluster's majority is stopping") }
-    /// The most connections closed per turn. When the node has lost the majority, or is about to,
-    /// this is the only limit, because the clients get no service while they wait.
+    /// The most connections closed per turn. When the majority is about to stop, this is the only
+    /// limit.
     private static let closesPerTurn = 1_024
 
-    /// Whether a partition keeps the node from serving.
+    /// Publishes have timed out for lack of a route lease, while the other nodes are current.
+    var lacksRoutes = false
+    private var isDiskHung = false
+    /// Whether a partition or a fault of its own keeps the node from serving.
     private(set) var service = ClusterView.Service.serving
     /// The worker has not been ready yet. Its listeners are open only if the node is excluded.
     var isStarting = false
@@ -67,7 +67,18 @@ struct DrainController {
         nextDeadline = now
     }
 
-    mutating func setService(_ wanted: ClusterView.Service, now: Instant) {
+    /// Why `service` is not `serving`.
+    var outageCause: EventCause {
+        if isDiskHung { return EventCause("the node's disk does not respond") }
+        return EventCause(
+            lacksRoutes
+                ? "the node's routes are out of date"
+                : "the node is cut off from the cluster's majority")
+    }
+
+    mutating func setService(_ view: ClusterView, isFenced: Bool, now: Instant) {
+        let wanted = isFenced || lacksRoutes ? .closing : view.service
+        isDiskHung = view.isDiskHung
         if wanted == .closing, service != .closing {
             cursor = 0
             nextDeadline = now
@@ -136,7 +147,7 @@ struct DrainController {
     {
         closedInTurn = (closedInTurn + 1) % Self.closesPerTurn
         guard closedInTurn > 0 else { return false }
-        if service == .closing || !endingKeys.isEmpty { return true }
+        if !endingKeys.isEmpty { return true }
         return overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
     }
 

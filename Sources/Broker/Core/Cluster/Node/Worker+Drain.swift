@@ -6,7 +6,7 @@ import Policy
 /// and redirects clients that support redirection to another node.
 ///
 /// A node that an operator has drained (`NodeRegistry.Node.isDrained`) does the same but keeps
-/// running. So does a node outside the serving majority, without the rate limit.
+/// running. So does a node that cannot serve.
 extension Worker {
     /// Starts closing every connection in an orderly way, at the node's drain rate. Called on
     /// SIGTERM.
@@ -29,7 +29,7 @@ extension Worker {
         // and its clients need a reason code.
         let delaysRestart = host.isOver && view.outside.contains(address.node) && !isDraining
         if host.isOver, !delaysRestart { port.nodeWasFenced() }
-        draining.setService(delaysRestart ? .closing : view.service, now: now)
+        draining.setService(view, isFenced: delaysRestart, now: now)
         draining.reviewQuorums(view, client.map, now: now)
     }
 
@@ -75,10 +75,12 @@ extension Worker {
         let isMajorityStopping = draining.mustPostponeWill(
             of: session, key: InboxKeys.routingKey(sessionName(session)))
         guard draining.closesAll || isMajorityStopping else { return }
-        // A partition is a failure, so it does not postpone the will.
-        if draining.isActive || isMajorityStopping { session.pointee.cold?.will.recordDrain() }
-        let outage =
-            isMajorityStopping ? DrainController.majorityStops : DrainController.partitioned
+        if draining.isActive || isMajorityStopping {
+            session.pointee.cold?.will.recordDrain()
+        } else {
+            session.pointee.cold?.will.recordMove()
+        }
+        let outage = isMajorityStopping ? DrainController.majorityStops : draining.outageCause
         let cause = draining.isActive ? nil : outage
         guard session.pointee.phase == .live, !isMajorityStopping,
             let reference = serverReference(for: session, turn: Int(session.index))

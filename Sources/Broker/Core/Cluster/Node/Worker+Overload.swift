@@ -71,7 +71,7 @@ extension Worker {
         if isDraining {
             rejectAtAdmission(.serverUnavailable, EventCause("the node is stopping"), session)
         } else if draining.service != .serving {
-            rejectAtAdmission(.serverUnavailable, DrainController.partitioned, session)
+            rejectAtAdmission(.serverUnavailable, draining.outageCause, session)
         } else if draining.isStarting {
             rejectAtAdmission(.serverUnavailable, EventCause("the node is starting"), session)
         } else if draining.isOutOfService {

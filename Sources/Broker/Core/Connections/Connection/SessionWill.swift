@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// The will of one connection, and what decides when it is published. Part of `SessionColdState`.
 struct SessionWill {
@@ -9,7 +10,8 @@ struct SessionWill {
     private var hasAssignedID = false
     /// The node is closing the connection for a shutdown or a drain.
     private(set) var isClosedByDrain = false
-    /// A rebalance is closing the connection. No setting discards or hastens such a will.
+    /// The broker is closing the connection for a rebalance, an outage or overload. No setting
+    /// discards or hastens such a will.
     private(set) var isMoved = false
 
     mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
@@ -23,7 +25,14 @@ struct SessionWill {
 
     mutating func recordMove() { isMoved = true }
 
-    /// The number of seconds to postpone the will because of a shutdown, a drain or a rebalance; 0
+    /// Treats a close as a move if the cause is the broker's own trouble, and not the client.
+    mutating func recordClose(_ kind: EventKind) {
+        if kind == .serverBusy || kind == .inboxTransientError || kind == .resourceThrottled {
+            recordMove()
+        }
+    }
+
+    /// The number of seconds to postpone the will because the broker closed the connection; 0
     /// if the will is not postponed. `keepAlive` is in seconds.
     func postponement(keepAlive: UInt16, isStored: Bool) -> UInt16 {
         guard isClosedByDrain || isMoved, message != nil else { return 0 }

@@ -34,6 +34,7 @@ extension Worker {
         }
         raiseDisconnected(session, event, because: cause)
         flapping.countDisconnect(session, event)
+        session.pointee.cold?.will.recordClose(event.kind)
         leave(session)
         output.settle(session)
         output.tracer?.closing(session, event, cause)

@@ -8,7 +8,7 @@ import Policy
 /// It refers to a packet in the receive buffer or to a message record (from mail or the store).
 /// When something needs to keep the message, `record()` encodes it as a record, at most once.
 ///
-/// Passing an `inout` message on as `borrowing` copies its 160 bytes. Functions that run for every
+/// Passing an `inout` message on as `borrowing` copies its 168 bytes. Functions that run for every
 /// message and rarely need more than a field therefore take it `inout`, although they only read it.
 struct Message: ~Copyable {
     /// The topic name, including its two length bytes.
@@ -23,6 +23,8 @@ struct Message: ~Copyable {
     var publisherHash: UInt64
     /// When the message was accepted. It expires `expirySeconds` later, or never if that is nil.
     var publishedAt: WallTime
+    /// See `MessageRecordFields.wallOffset`.
+    var wallOffset: Int64
     var expirySeconds: UInt32?
     var tenantName: UnsafeRawBufferPointer
     var publisher: UnsafeRawBufferPointer
@@ -35,7 +37,7 @@ struct Message: ~Copyable {
     init(
         topic: UnsafeRawBufferPointer, forwarded: UnsafeRawBufferPointer,
         payload: UnsafeRawBufferPointer, qos: QoS, retain: Bool, tenant: TenantSlot,
-        publisherHash: UInt64, publishedAt: WallTime, expirySeconds: UInt32?,
+        publisherHash: UInt64, publishedAt: WallTime, wallOffset: Int64, expirySeconds: UInt32?,
         tenantName: UnsafeRawBufferPointer, publisher: UnsafeRawBufferPointer
     ) {
         self.topic = topic
@@ -46,6 +48,7 @@ struct Message: ~Copyable {
         self.tenant = tenant
         self.publisherHash = publisherHash
         self.publishedAt = publishedAt
+        self.wallOffset = wallOffset
         self.expirySeconds = expirySeconds
         self.tenantName = tenantName
         self.publisher = publisher
@@ -77,7 +80,7 @@ struct Message: ~Copyable {
         MessageRecordEncoding(
             MessageRecordFields(
                 qos: qos, retain: retain, expirySeconds: expirySeconds, publishedAt: publishedAt,
-                publisherHash: publisherHash),
+                publisherHash: publisherHash, wallOffset: wallOffset),
             tenantSize: tenantName.count, clientIDSize: publisher.count,
             topicSize: topic.count - 2, propertiesSize: forwarded.count,
             payloadSize: payload.count)
@@ -141,7 +144,8 @@ extension Message {
             topic: part(view.prefixedTopic), forwarded: part(view.properties),
             payload: part(view.payload), qos: view.fields.qos, retain: view.fields.retain,
             tenant: tenant, publisherHash: view.fields.publisherHash,
-            publishedAt: view.fields.publishedAt, expirySeconds: view.fields.expirySeconds,
+            publishedAt: view.fields.publishedAt, wallOffset: view.fields.wallOffset,
+            expirySeconds: view.fields.expirySeconds,
             tenantName: part(view.tenant), publisher: part(view.clientID))
         if view.fields.retain { retainVersion = MessageRecord.retainVersion(of: bytes) }
         block?.retain()

@@ -10,16 +10,16 @@ import Base
 /// yet, uses its own clock. Owned by one worker.
 package struct MessageClock {
     /// The offset in milliseconds to add to this node's time to get message time.
-    package private(set) var lead: Int64 = 0
+    package private(set) var lead: Int64
 
-    package init() {}
+    package init(lead: Int64 = 0) { self.lead = lead }
 
     package func time(at hostTime: WallTime) -> WallTime {
         WallTime(milliseconds: UInt64(max(0, Int64(clamping: hostTime.milliseconds) &+ lead)))
     }
 
     /// Applies a sample: the leader's clock read `time` at some moment between `askedAt` and `now`.
-    /// `hostTime` is this node's wall time at `now`.
+    /// `hostTime` is this node's steady time at `now`.
     package mutating func hear(
         _ time: WallTime, since askedAt: Instant, at now: Instant, _ hostTime: WallTime
     ) {

@@ -126,6 +126,7 @@ extension Worker {
                 payload: UnsafeRawBufferPointer(rebasing: buffer[packet.payload.range]),
                 qos: packet.qos, retain: packet.retain, tenant: session.pointee.tenant,
                 publisherHash: session.pointee.publisherHash, publishedAt: messageTime,
+                wallOffset: clock.wallOffset,
                 expirySeconds: packet.messageExpiry, tenantName: publisherNames.tenant,
                 publisher: publisherNames.clientID)
             message.original = .of(packet, header, buffer, session)

@@ -31,6 +31,7 @@ extension Worker {
     func reviewRouteLeases() {
         let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
+        if draining.lacksRoutes, now < routeLease.expiresAt { setLacksRoutes(false) }
         reviewCacheLeases()
         for parked in routeLease.takeReleased(at: clock.readTime) {
             parking.remove(parked)
@@ -71,7 +72,8 @@ extension Worker {
     /// Rejects the publishes that have waited for `unleasedTimeMax`. Their messages were not
     /// delivered to anyone.
     func refuseUnleased() {
-        for parked in routeLease.takeTimedOut(now: now) {
+        let late = routeLease.takeTimedOut(now: now)
+        for parked in late {
             parking.remove(parked)
             let message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
@@ -79,5 +81,14 @@ extension Worker {
             endWait(of: parked)
         }
         routeLease.armTimer(&timers)
+        // The clients gain from moving only if this node is the one that is behind.
+        if !late.isEmpty, host.clusterView.lagging == [address.node], draining.service == .serving {
+            setLacksRoutes(true)
+        }
+    }
+
+    private func setLacksRoutes(_ lacks: Bool) {
+        draining.lacksRoutes = lacks
+        updateDrainState()
     }
 }

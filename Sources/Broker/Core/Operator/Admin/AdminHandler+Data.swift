@@ -53,7 +53,7 @@ extension AdminHandler {
         case .retainedExpired(let cursor, let next):
             retainedExpired(cursor: cursor, next: next, ticket, result)
         case .retained(let position, let isWildcard):
-            respond(ticket, Self.retainedPreviews(position, isWildcard: isWildcard, result))
+            respond(ticket, retainedPreviews(position, isWildcard: isWildcard, result))
         case .publishOnce: keyedPublishStored(ticket, result)
         case .publishState: publishStateShown(ticket, result)
         case .connector: respond(ticket, .bytes(result.array))

@@ -42,7 +42,7 @@ extension AdminHandler {
         _ list: AdminList, _ position: RetainPosition, isWildcard: Bool, ageSeconds: UInt32,
         _ ticket: UInt64, _ result: RawSpan
     ) {
-        let listed = Self.retainedPage(position, isWildcard: isWildcard, result)
+        let listed = retainedPage(position, isWildcard: isWildcard, result)
         guard case .retainedPage(let page) = listed else { return respond(ticket, listed) }
         guard let first = page.items.first else {
             return respond(ticket, .data(.removed(0, cursor: page.cursor)))

@@ -50,6 +50,7 @@ extension AdminHandler {
                             topic: topic.bytes, forwarded: properties, payload: payload,
                             qos: source.qos, retain: source.retain, tenant: tenant,
                             publisherHash: hash, publishedAt: worker.messageTime,
+                            wallOffset: worker.clock.wallOffset,
                             expirySeconds: source.expirySeconds, tenantName: tenantName,
                             publisher: publisher)
                         body(&message)

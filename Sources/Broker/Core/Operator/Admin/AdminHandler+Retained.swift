@@ -47,7 +47,7 @@ extension AdminHandler {
         return parsed.hasWildcard
     }
 
-    static func retainedPage(
+    func retainedPage(
         _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
     ) -> AdminResponse {
         guard let response = RetainResponse(result) else { return .refused(.unavailable) }
@@ -56,13 +56,13 @@ extension AdminHandler {
         page.items = response.items.map {
             AdminRetainedPage.Item(
                 topic: result.array($0.topic), byteCount: $0.recordBytes,
-                expiresAt: Self.milliseconds($0.expiry))
+                expiresAt: worker.clock.shown($0.expiry))
         }
-        if isWildcard { page.cursor = cursor(after: asked, response) }
+        if isWildcard { page.cursor = Self.cursor(after: asked, response) }
         return .retainedPage(page)
     }
 
-    static func retainedPreviews(
+    func retainedPreviews(
         _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
     ) -> AdminResponse {
         guard let response = RetainResponse(result) else { return .refused(.unavailable) }
@@ -70,11 +70,13 @@ extension AdminHandler {
         var previews: [RetainedPreview] = []
         for item in response.items {
             let preview = RetainedPreview(
-                record: result.extracting(item.record.range), expiresAt: milliseconds(item.expiry))
+                record: result.extracting(item.record.range),
+                expiresAt: worker.clock.shown(item.expiry))
             guard let preview else { return .refused(.unavailable) }
             previews.append(preview)
         }
-        return .data(.retained(previews, cursor: isWildcard ? cursor(after: asked, response) : []))
+        return .data(
+            .retained(previews, cursor: isWildcard ? Self.cursor(after: asked, response) : []))
     }
 
     /// Empty after the last page.
@@ -82,11 +84,6 @@ extension AdminHandler {
         var position = asked
         let next = response.hasMore ? response.cursor : nil
         return position.advance(to: next, rangeEnd: response.rangeEnd) ? position.encoded : []
-    }
-
-    /// Converts an expiry time to milliseconds since 1970; 0 means never.
-    private static func milliseconds(_ time: WallTime) -> UInt64 {
-        time == .distantFuture ? 0 : time.milliseconds
     }
 
     func showRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
@@ -114,7 +111,7 @@ extension AdminHandler {
         guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
             return respond(ticket, .refused(.unavailable))
         }
-        respond(ticket, .message(message, expiresAt: Self.milliseconds(item.expiry)))
+        respond(ticket, .message(message, expiresAt: worker.clock.shown(item.expiry)))
     }
 
     /// Deletes a retained message without notifying subscribers.

@@ -32,7 +32,7 @@ extension AdminHandler {
         }
         var page = AdminSessionPage()
         for match in response.matches {
-            var session = AdminSession(match.summary)
+            var session = AdminSession(match.summary, worker.clock)
             session.subscriptions = match.subscriptions.map(AdminSubscription.init)
             page.sessions.append(session)
         }
@@ -46,7 +46,7 @@ extension AdminHandler {
 
     func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
         let summary = SessionSummary.decode(result.array)
-        var record = summary.flatMap { $0.isStored ? AdminSession($0) : nil }
+        var record = summary.flatMap { $0.isStored ? AdminSession($0, worker.clock) : nil }
         // Of a clean session, the range knows only the will.
         if record == nil, let summary, summary.isAttached, summary.hasWill {
             record = AdminSession(clientID: name.clientID)
@@ -176,15 +176,15 @@ extension AdminSubscription {
 }
 
 extension AdminSession {
-    init(_ summary: SessionSummary) {
+    init(_ summary: SessionSummary, _ clock: TurnClock) {
         self.init(clientID: summary.clientID)
         user = summary.principal
         isStored = summary.isStored
         isOnline = summary.isAttached
         expirySeconds = summary.expirySeconds
-        expiresAt = summary.expiresAt.milliseconds
+        expiresAt = clock.shown(summary.expiresAt)
         node = summary.owner?.node
-        offlineSince = summary.offlineSince.milliseconds
+        offlineSince = clock.shown(summary.offlineSince)
         hasWill = summary.hasWill
         subscriptionCount = summary.subscriptionCount
         queuedMessages = summary.queuedMessages

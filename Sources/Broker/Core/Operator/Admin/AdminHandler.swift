@@ -128,7 +128,7 @@ final class AdminHandler {
         let ticket = task.ticket
         switch task.step {
         case .retainedList(let position, let isWildcard):
-            respond(ticket, Self.retainedPage(position, isWildcard: isWildcard, result))
+            respond(ticket, retainedPage(position, isWildcard: isWildcard, result))
         case .configuration: configurationChanged(ticket, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)

@@ -17,7 +17,8 @@ extension Worker {
         guard message.publishedAt < messageTime else { return }
         let isRetained = options.isReplay || options.retain && message.retainVersion == 0
         let connectedAt = UInt64(session.pointee.connectedAtSeconds) &* 1_000
-        if isRetained || options.dup || message.publishedAt.milliseconds < connectedAt {
+        let publishedAt = message.publishedAt.shifted(byMilliseconds: message.wallOffset)
+        if isRetained || options.dup || publishedAt.milliseconds < connectedAt {
             metrics.latency.skipDelivery()
         } else {
             metrics.latency.recordDeliveries(1, publishedAt: message.publishedAt, now: messageTime)

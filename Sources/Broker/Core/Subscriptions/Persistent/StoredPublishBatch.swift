@@ -31,7 +31,8 @@ struct StoredPublishBatch {
             topic: UnsafeRawBufferPointer(rebasing: body[..<topicEnd]), forwarded: common.forwarded,
             payload: UnsafeRawBufferPointer(rebasing: body[(topicEnd + gap)...]), qos: common.qos,
             retain: false, tenant: common.tenant, publisherHash: common.publisherHash,
-            publishedAt: common.publishedAt, expirySeconds: nil, tenantName: common.tenantName,
+            publishedAt: common.publishedAt, wallOffset: common.wallOffset, expirySeconds: nil,
+            tenantName: common.tenantName,
             publisher: common.publisher)
     }
 }

@@ -81,7 +81,7 @@ extension Worker {
                     let end = wills.endTime(on: will.node, ready.willCause, host, now: messageTime)
                     task.connectionEndedAt = max(end, message.publishedAt)
                 }
-                message.publishedAt = messageTime
+                (message.publishedAt, message.wallOffset) = (messageTime, clock.wallOffset)
                 guard admitWill(message, will, of: ready.publisher.clientID) else {
                     finishOutbox(task, .noMatchingSubscribers)
                     return outboxFannedOut(task)

@@ -463,7 +463,7 @@ extension Worker {
         let freshUntil = RetainMachine.moment(of: version).advanced(
             bySeconds: UInt64(ReplayedVersions.spanSeconds))
         // This node's clock may be far ahead of the time that the ranges use.
-        guard min(wallTime, messageTime) < freshUntil else { return false }
+        guard min(clock.steadyTime, messageTime) < freshUntil else { return false }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         replayedVersions.note(
             replayKey(message, session), version: version, qos: qos.rawValue, now: now)

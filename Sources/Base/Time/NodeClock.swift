@@ -1,0 +1,77 @@
+/// The time by which sessions, messages and wills expire. Setting the system clock never changes
+/// it.
+///
+/// ```
+///   boot clock + origin = steady time + clusterLead = cluster time + messageLead = message time
+/// ```
+/// Cluster time is the time of the `system` range. It begins as wall time, and then counts only
+/// time that has certainly passed. `ClockRecord` carries it over a restart. A time that leaves the
+/// broker is wall time instead.
+///
+/// Shared by all threads of a node. All leads are in milliseconds.
+package final class NodeClock: Sendable {
+    private enum Cell: Int, CaseIterable { case clusterLead, confirmed, isSynchronized }
+
+    /// The steady time at which the machine booted. It may be before 1970.
+    package let origin: Int64
+    /// Not zero only on a standalone node whose ranges an earlier release has run ahead of its
+    /// messages.
+    package let messageLead: Int64
+    private let cells = AtomicCells(count: Cell.allCases.count)
+    private let peerLeads = Guarded<ClosedRange<Int64>?>(nil)
+
+    package init(
+        _ time: WallTime, at now: Instant, confirmed: WallTime = .zero, messageLead: Int64 = 0
+    ) {
+        origin = time.lead(over: Self.time(at: now, origin: 0))
+        self.messageLead = messageLead
+        cells.publish(Cell.confirmed.rawValue, confirmed.milliseconds)
+    }
+
+    @inlinable
+    package static func time(at now: Instant, origin: Int64) -> WallTime {
+        WallTime(milliseconds: now.nanoseconds / 1_000_000 &+ UInt64(truncatingIfNeeded: origin))
+    }
+
+    package func steadyTime(at now: Instant) -> WallTime { Self.time(at: now, origin: origin) }
+
+    package func clusterTime(at now: Instant) -> WallTime {
+        steadyTime(at: now).shifted(byMilliseconds: clusterLead)
+    }
+
+    package func messageTime(at now: Instant) -> WallTime {
+        clusterTime(at: now).shifted(byMilliseconds: isSynchronized ? 0 : messageLead)
+    }
+
+    package var clusterLead: Int64 { Int64(bitPattern: cells.load(Cell.clusterLead.rawValue)) }
+
+    /// Whether this process has learned the cluster time from a leader of `system`.
+    package var isSynchronized: Bool { cells.load(Cell.isSynchronized.rawValue) != 0 }
+
+    /// The last time that a leader of `system` has told this node, in any process.
+    package var confirmedTime: WallTime {
+        WallTime(milliseconds: cells.load(Cell.confirmed.rawValue))
+    }
+
+    package func synchronize(lead: Int64, confirmed: WallTime) {
+        cells.publish(Cell.clusterLead.rawValue, UInt64(bitPattern: lead))
+        cells.publish(Cell.confirmed.rawValue, confirmed.milliseconds)
+        cells.publish(Cell.isSynchronized.rawValue, 1)
+    }
+
+    /// The leads of wall time over steady time that no majority of the nodes contradicts. Nil with
+    /// fewer than three known clocks.
+    package var plausibleWallLeads: ClosedRange<Int64>? {
+        get { peerLeads.withLock { $0 } }
+        set { peerLeads.withLock { $0 = newValue } }
+    }
+
+    /// This node's wall time, or the median of all nodes if that is more than five seconds away.
+    package func plausible(_ wallTime: WallTime, at now: Instant) -> WallTime {
+        guard let leads = plausibleWallLeads else { return wallTime }
+        let own = wallTime.lead(over: steadyTime(at: now))
+        let correction = min(max(own, leads.lowerBound), leads.upperBound) - own
+        return correction.magnitude > 5_000
+            ? wallTime.shifted(byMilliseconds: correction) : wallTime
+    }
+}

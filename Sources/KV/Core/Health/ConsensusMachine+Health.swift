@@ -1,0 +1,29 @@
+import Base
+
+/// Feeds `MachineHealth`, and exchanges its reports.
+extension ConsensusMachine {
+    /// Called before each heartbeat.
+    func reviewHealth(at now: Instant) {
+        guard !peers.nodes.isEmpty else { return }
+        let (sample, stall) = takeDiskTimes(at: now)
+        health.review(
+            sample: sample, stall: stall, isHung: isDiskHung,
+            running: peers.heardDirectly(within: options.electionTicks),
+            at: options.tick * peers.ticks)
+        let turn = peers.ticks / options.heartbeatTicks
+        if turn % MachineHealth.reportStride == 0 { peers.nodes.forEach(sendHealth) }
+    }
+
+    /// Call it when a link opens too. A peer that has forgotten then learns so before it can vote.
+    package func sendHealth(to node: NodeID) {
+        guard health.isEnabled else { return }
+        let report = health.report(for: node, synced: options.isFront ? .zero : syncedMark)
+        sendBuffer.send(.nodeHealth, to: WorkerAddress(node: node, worker: .consensus)) {
+            report.encode(into: &$0)
+        }
+    }
+
+    /// Records that part of a frame has arrived. On a thin link, heartbeats wait behind such
+    /// frames.
+    package func hearBytes(from node: NodeID) { peers.hear(node) }
+}

@@ -1,0 +1,44 @@
+import Base
+
+/// Measures the syncs of this node's log, and decides whether its disk is far slower than those of
+/// the other nodes.
+///
+/// Owned by `MachineHealth`. Invariant: `isSlow` changes only after its opposite has held for
+/// `slowAfter` or `recoveredAfter` without interruption.
+package struct DiskWatch {
+    /// A disk is slow if its syncs take at least this long, and `factor` times as long as the
+    /// others'. It recovers below half of either.
+    private static let slowMin = Duration.milliseconds(100)
+    private static let factor = 4
+    private static let slowAfter = Duration.seconds(3)
+    private static let recoveredAfter = Duration.seconds(10)
+    /// Without a write for this long, nothing is known about the disk.
+    private static let sampleLifetime = Duration.seconds(60)
+    private static let samplesMax = 5
+
+    package private(set) var isSlow = false
+    /// The median of the latest samples.
+    package private(set) var syncTime = Duration.zero
+    private var samples: [Duration] = []
+    private var sampledAt = Duration.zero
+    private var confirmedAt = Duration.zero
+
+    package init() {}
+
+    /// `sample` is the duration of the last sync since the previous call. `others` is the typical
+    /// sync time of the other nodes, if any is known.
+    package mutating func review(sample: Duration?, others: Duration?, at time: Duration) {
+        if let sample {
+            samples = samples.suffix(Self.samplesMax - 1) + [sample]
+            (syncTime, sampledAt) = (samples.sorted()[(samples.count - 1) / 2], time)
+        } else if time >= sampledAt + Self.sampleLifetime {
+            (samples, syncTime) = ([], .zero)
+        }
+        let limit = others.map { max($0 * Self.factor, Self.slowMin) / (isSlow ? 2 : 1) }
+        let looksSlow = limit.map { syncTime >= $0 } ?? false
+        let isDue =
+            isSlow
+            ? time >= confirmedAt + Self.recoveredAfter : sampledAt >= confirmedAt + Self.slowAfter
+        if looksSlow == isSlow || isDue { (isSlow, confirmedAt) = (looksSlow, time) }
+    }
+}

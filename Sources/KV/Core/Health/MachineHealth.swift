@@ -1,0 +1,86 @@
+import Base
+
+/// Judges this node's disk, clocks and log by the `HealthReport`s of its peers.
+///
+/// Owned by a `ConsensusMachine`, and bounded by its peers. Only `outdatedBy` affects safety.
+package final class MachineHealth {
+    /// The findings, for the log and the metrics.
+    package struct Status: Equatable, Sendable {
+        package var isDiskSlow = false
+        package var isDiskHung = false
+        package var syncTime = Duration.zero
+        package var peerSyncTime = Duration.zero
+        /// The milliseconds by which the wall clock is ahead of the other nodes'. 0 if they agree.
+        package var clockSkew: Int64 = 0
+
+        package init() {}
+    }
+
+    /// A report accompanies one in this many heartbeats, which is a multiple of every stride.
+    static let reportStride = 12
+    /// From this sync time on, entries are applied without waiting for the own disk.
+    private static let lateSyncTime = Duration.milliseconds(20)
+
+    var clocks: PeerClocks
+    package private(set) var witness: LogWitness
+    package private(set) var status = Status()
+    /// A peer that has seen more of this node's log than the node found at its start.
+    package private(set) var outdatedBy: NodeID?
+    private(set) var isDiskLate = false
+    /// Whether the cluster version allows reports.
+    private(set) var isEnabled: Bool
+    private var disk = DiskWatch()
+    private var syncTimes: [NodeID: Duration] = [:]
+    private let process: UInt64
+    /// Nil if the log was found damaged, in which case its replicas are being rebuilt already.
+    private let startMark: LogMark?
+
+    init(_ options: ConsensusOptions, _ recovery: LogRecovery) {
+        clocks = PeerClocks(options.clock)
+        witness = options.witness
+        isEnabled = options.storedVersion >= .budgets
+        process = options.seed &+ options.epoch.rawValue
+        startMark = recovery.damage.isEmpty ? recovery.end : nil
+    }
+
+    func follow(_ registry: NodeRegistry) {
+        if let active = registry.activeVersion, active >= .budgets { isEnabled = true }
+        for node in registry.all(.gone) {
+            clocks.remove(node)
+            witness.remove(node)
+            syncTimes[node] = nil
+        }
+    }
+
+    /// `synced` is zero on a front node, whose log begins anew at each start.
+    func report(for node: NodeID, synced: LogMark) -> HealthReport {
+        var report = HealthReport()
+        (report.wallTime, report.certainTime) = (clocks.wallTime, clocks.certainTime)
+        report.syncTime = disk.syncTime
+        report.ownLog = LogWitness.Sighting(process: process, synced: synced)
+        report.peerLog = witness[node]
+        return report
+    }
+
+    func record(_ report: HealthReport, from node: NodeID) {
+        isEnabled = true
+        clocks.record(report, of: node)
+        if let startMark, report.peerLog.mark(before: process) > startMark { outdatedBy = node }
+        guard report.ownLog.synced != .zero else { return }
+        syncTimes[node] = report.syncTime
+        witness.record(report.ownLog, of: node)
+    }
+
+    /// Call once per heartbeat. `stall` is the time since the busy disk last completed a write.
+    func review(
+        sample: Duration?, stall: Duration, isHung: Bool, running: [NodeID], at time: Duration
+    ) {
+        let times = running.compactMap { syncTimes[$0] }.sorted()
+        let others = times.isEmpty ? nil : times[times.count / 2]
+        disk.review(sample: sample, others: others, at: time)
+        isDiskLate = max(disk.syncTime, sample ?? .zero, stall) >= Self.lateSyncTime
+        (status.isDiskSlow, status.isDiskHung) = (disk.isSlow, isHung)
+        (status.syncTime, status.peerSyncTime) = (disk.syncTime, others ?? .zero)
+        status.clockSkew = clocks.reviewWallClocks(of: running)
+    }
+}

@@ -1,0 +1,85 @@
+import Base
+
+/// Compares this node's clocks with those of its peers.
+///
+/// Owned by `MachineHealth`. One entry for each peer. A lead is the milliseconds by which a time is
+/// ahead of this node's steady time.
+struct PeerClocks {
+    private struct Peer {
+        var clusterLead: Int64?
+        var certainLead: Int64?
+        /// Set once two samples, taken some time apart, agree. A delayed frame does not count then.
+        var wallLead: Int64?
+        var sample: (lead: Int64, at: WallTime)?
+    }
+
+    /// Differences up to this many milliseconds are attributed to network delay.
+    private static let tolerance: UInt64 = 2_000
+    private static let sampleSpan: Int64 = 500
+
+    private let clock: NodeClock?
+    private var peers: [NodeID: Peer] = [:]
+    /// This node's clocks at the last tick.
+    private var steadyTime = WallTime.zero
+    private(set) var wallTime = WallTime.zero
+
+    init(_ clock: NodeClock?) { self.clock = clock }
+
+    mutating func tick(now: Instant, wallTime: WallTime) {
+        (steadyTime, self.wallTime) = (clock?.steadyTime(at: now) ?? wallTime, wallTime)
+    }
+
+    var clusterTime: WallTime { steadyTime.shifted(byMilliseconds: clock?.clusterLead ?? 0) }
+
+    var certainTime: WallTime {
+        clock?.isSynchronized == true ? clusterTime : clock?.confirmedTime ?? .zero
+    }
+
+    mutating func record(clusterTime: WallTime, of node: NodeID) {
+        guard steadyTime != .zero, clusterTime != .zero else { return }
+        peers[node, default: Peer()].clusterLead = clusterTime.lead(over: steadyTime)
+    }
+
+    mutating func record(_ report: HealthReport, of node: NodeID) {
+        guard steadyTime != .zero else { return }
+        var peer = peers[node] ?? Peer()
+        peer.certainLead = report.certainTime.lead(over: steadyTime)
+        let lead = report.wallTime.lead(over: steadyTime)
+        if let last = peer.sample, steadyTime.lead(over: last.at) >= Self.sampleSpan,
+            (lead - last.lead).magnitude < Self.sampleSpan
+        {
+            peer.wallLead = lead
+        }
+        peer.sample = (lead, steadyTime)
+        peers[node] = peer
+    }
+
+    mutating func remove(_ node: NodeID) { peers[node] = nil }
+
+    /// The lead of the cluster time, for a new leader among `voters`. A node that has not learned
+    /// it takes the time that a majority has reached, or the slowest known one, unless a later time
+    /// is certain.
+    func clusterLead(among voters: [NodeID]) -> Int64 {
+        var lead = clock?.clusterLead ?? 0
+        if clock?.isSynchronized != true {
+            let leads = ([0] + voters.compactMap { peers[$0]?.clusterLead }).sorted(by: >)
+            let certain = voters.compactMap { peers[$0]?.certainLead }
+            lead = leads[min(voters.count / 2, leads.count - 1)]
+            lead = certain.reduce(max(lead, certainTime.lead(over: steadyTime)), max)
+        }
+        return lead.magnitude > Self.tolerance ? lead : 0
+    }
+
+    /// Tells the workers which wall times `running` nodes confirm. Returns the milliseconds by
+    /// which this node's wall clock is ahead of those, or of its only peer's.
+    func reviewWallClocks(of running: [NodeID]) -> Int64 {
+        let leads = running.compactMap { peers[$0]?.wallLead }.sorted()
+        let outer = max(leads.count / 2 - 1, 0)
+        let plausible = leads.isEmpty ? nil : leads[outer]...leads[leads.count - 1 - outer]
+        clock?.plausibleWallLeads = leads.count > 1 ? plausible : nil
+        guard let plausible else { return 0 }
+        let own = wallTime.lead(over: steadyTime)
+        let skew = own - min(max(own, plausible.lowerBound), plausible.upperBound)
+        return skew.magnitude > Self.tolerance ? skew : 0
+    }
+}

@@ -1,0 +1,81 @@
+import Base
+import KV
+import Policy
+
+/// Words the changes of a node's clock and disk for the log, and counts the clock's jumps.
+///
+/// Owned by the first worker's shell, which calls `review` about once a second.
+package struct MachineWatch {
+    /// A line for the log.
+    package typealias Line = (level: EventLevel, text: String)
+
+    /// Milliseconds. A reboot that takes less than `uncountedMin` is not worth a line.
+    private static let jumpMin: UInt64 = 1_000
+    private static let uncountedMin: UInt64 = 300_000
+
+    package private(set) var jumps: UInt64 = 0
+    private var wallLead: Int64?
+    private var status = MachineHealth.Status()
+
+    package init() {}
+
+    /// See `NodeMemory.uncounted`.
+    package mutating func start(uncounted: Int64, isJump: Bool) -> [Line] {
+        if isJump || uncounted < 0 { return jump(by: uncounted, " while the node was stopped") }
+        guard uncounted.magnitude >= Self.uncountedMin else { return [] }
+        let text =
+            "DOWNTIME_NOT_COUNTED \(Self.seconds(uncounted)) since the last run do not count for "
+            + "expiry, because the clock may have been set"
+        return [(.notice, text)]
+    }
+
+    package mutating func review(now: Instant, wallTime: WallTime, _ current: MachineHealth.Status)
+        -> [Line]
+    {
+        let lead = wallTime.lead(over: NodeClock.time(at: now, origin: 0))
+        defer { (wallLead, status) = (lead, current) }
+        return jump(by: lead - (wallLead ?? lead), "") + skew(current.clockSkew) + disk(current)
+    }
+
+    private mutating func jump(by step: Int64, _ when: String) -> [Line] {
+        guard step.magnitude >= Self.jumpMin else { return [] }
+        jumps += 1
+        let text =
+            "CLOCK_JUMPED the system clock was set \(step > 0 ? "forward" : "back") by "
+            + "\(Self.seconds(step))\(when); expiry is not affected"
+        return [(.warning, text)]
+    }
+
+    private func skew(_ skew: Int64) -> [Line] {
+        guard (skew == 0) != (status.clockSkew == 0) else { return [] }
+        guard skew != 0 else {
+            return [(.notice, "CLOCK_SKEW_ENDED no other clock contradicts this node's")]
+        }
+        let text =
+            "CLOCK_SKEW this node's clock is \(Self.seconds(skew)) "
+            + "\(skew > 0 ? "ahead of" : "behind") the other nodes'; check its time service"
+        return [(.warning, text)]
+    }
+
+    private func disk(_ current: MachineHealth.Status) -> [Line] {
+        if current.isDiskHung, !status.isDiskHung {
+            return [
+                (.error, "DISK_HUNG the disk completes no write; this node hands over its ranges")
+            ]
+        }
+        if current.isDiskSlow, !status.isDiskSlow {
+            let (own, others) = (current.syncTime.nanoseconds, current.peerSyncTime.nanoseconds)
+            let text =
+                "DISK_SLOW a sync of the slow disk takes \(own / 1_000_000) ms, and "
+                + "\(others / 1_000_000) ms on the other nodes; this node hands over its ranges"
+            return [(.warning, text)]
+        }
+        guard status.isDiskHung || status.isDiskSlow, !current.isDiskHung, !current.isDiskSlow
+        else { return [] }
+        return [(.notice, "DISK_RECOVERED this node may lead ranges again")]
+    }
+
+    private static func seconds(_ milliseconds: Int64) -> String {
+        "\((milliseconds.magnitude + 500) / 1_000) s"
+    }
+}

@@ -1,0 +1,51 @@
+// Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the wall
+// clock in seconds, and the delay of each sync in milliseconds.
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+static struct faults { int64_t clock_error, sync_delay; } none;
+static volatile struct faults *faults = &none;
+
+__attribute__((constructor)) static void map_faults(void) {
+    int file = open(getenv("FAULTS"), O_RDONLY);
+    faults = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, file, 0);
+    close(file);
+}
+
+// Waits in steps, so that a hung disk can recover.
+static void delay(void) {
+    for (int64_t waited = 0; waited < faults->sync_delay; waited += 10) usleep(10000);
+}
+
+int fsync(int file) { return delay(), syscall(SYS_fsync, file); }
+
+int fdatasync(int file) { return delay(), syscall(SYS_fdatasync, file); }
+
+ssize_t pwritev(int file, const struct iovec *parts, int count, off_t offset) {
+    if (fcntl(file, F_GETFL) & O_DSYNC) delay();
+    return syscall(SYS_pwritev, file, parts, count, offset, 0);
+}
+
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    static int (*original)(clockid_t, struct timespec *);
+    if (original == NULL) original = dlsym(RTLD_NEXT, "clock_gettime");
+    int result = original(clock, time);
+    if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE) time->tv_sec += faults->clock_error;
+    return result;
+}
+
+// The kernel compares a deadline with the true clock. One below 10^9 s is of the monotonic clock.
+int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *end) {
+    if (end->tv_sec < 1000000000) return pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, end);
+    struct timespec true_end = {end->tv_sec - faults->clock_error, end->tv_nsec};
+    return pthread_cond_clockwait(condition, lock, CLOCK_REALTIME, &true_end);
+}

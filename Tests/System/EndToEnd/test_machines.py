@@ -1,0 +1,139 @@
+"""Nodes whose clock is wrong, whose disk is slow, or whose files have gone back in time."""
+
+import datetime
+import shutil
+import time
+import unittest
+
+import harness
+from destinations import Web, running
+from harness import wait_until
+from machine_faults import Machine
+
+DAY = 86_400
+
+
+class MachineTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(harness.Cluster())
+
+    def queue(self, node, count):
+        with node.connect("backend", clean=False, session_expiry=DAY) as backend:
+            backend.subscribe("meter")
+        with node.connect() as meter:
+            for number in range(count):
+                self.assertEqual(meter.publish("meter", str(number), message_expiry=DAY), 0)
+
+    def expect_queued(self, node, count):
+        with node.connect("backend", clean=False, session_expiry=DAY) as backend:
+            self.assertEqual([int(backend.receive().payload) for _ in range(count)], list(range(count)))
+
+    def three_nodes(self):
+        """Returns a healthy node, and another with its machine."""
+        healthy, _, faulty = self.cluster.start(3)
+        machine = Machine(self.cluster, faulty)
+        faulty.restart()
+        return healthy, faulty, machine
+
+
+class ClockTests(MachineTest):
+    def test_a_corrected_clock_expires_nothing_and_sinks_get_the_wall_time(self):
+        for error, while_running in [(-2 * DAY, True), (-2 * DAY, False), (365 * DAY, True)]:
+            with self.subTest(error=error, while_running=while_running):
+                node, web = self.cluster.add_node(), running(self, Web())
+                machine = Machine(self.cluster, node)
+                machine.set(error)
+                node.start()
+                if while_running:
+                    machine.set(0)
+                    wait_until(lambda node=node: "CLOCK_JUMPED" in node.log)
+                self.queue(node, 3)
+                node.stop()
+                machine.set(0)
+                node.start()
+                self.assertIn("CLOCK_JUMPED", node.log)
+                expiry = node.api("GET", "/sessions/backend").json["expiresAt"] / 1000
+                self.assertAlmostEqual(expiry, time.time() + DAY, delta=600)
+                self.expect_queued(node, 3)
+                node.api("PUT", "/sinks/s", {"topics": ["meter"], "http": {"url": web.url}})
+                self.queue(node, 1)
+                stamp = datetime.datetime.fromisoformat(wait_until(web.members)[0]["time"])
+                self.assertAlmostEqual(stamp.timestamp(), time.time(), delta=600)
+
+    def test_the_majority_overrules_one_wrong_clock(self):
+        healthy, faulty, machine = self.three_nodes()
+        machine.set(DAY)
+        wait_until(lambda: "CLOCK_SKEW" in faulty.log)
+        wait_until(lambda: faulty.metrics()["apus_clock_skew_seconds"] > DAY / 2)
+
+        def stamp():
+            faulty.api("POST", "/publish", {"topic": "t", "payload": "1", "qos": 1, "retain": True})
+            return healthy.api("GET", "/retained/t").json["publishedAt"] / 1000
+
+        wait_until(lambda: abs(stamp() - time.time()) < 600, "messages have the majority's time")
+
+
+class DiskTests(MachineTest):
+    def write_until(self, node, condition):
+        message = {"topic": "t", "payload": "1", "qos": 1, "retain": True}
+        wait_until(lambda: node.api("POST", "/publish", message) and (time.sleep(0.2) or condition()))
+
+    def test_a_slow_disk_gives_up_its_ranges_and_a_hung_one_its_clients(self):
+        healthy, faulty, machine = self.three_nodes()
+        machine.set(sync_milliseconds=1000)
+        self.write_until(healthy, lambda: "DISK_SLOW" in faulty.log)
+        wait_until(lambda: any(one["isSelf"] and one["rangesLed"] == 0
+                               for one in faulty.api("GET", "/cluster/nodes").json["nodes"]))
+        client = faulty.connect("device")
+        self.addCleanup(client.close)
+        machine.set(sync_milliseconds=600_000)
+        self.write_until(healthy, lambda: not client.is_connected())
+        wait_until(lambda: "DISK_HUNG" in faulty.log)
+        machine.set()
+        faulty.wait_ready()
+
+
+class LostDataTests(MachineTest):
+    def expect_refusal(self, node, words):
+        node.launch()
+        self.assertNotEqual(node.process.wait(harness.PATIENCE_SECONDS), 0)
+        self.assertIn(words, node.log)
+        check = harness.apus("fsck", "--data", node.data)
+        self.assertEqual(check.returncode, 1)
+        self.assertIn(words, check.stdout)
+
+    def test_a_single_node_with_a_short_log_starts_only_when_told_to(self):
+        node = self.cluster.start()[0]
+        self.queue(node, 20)
+        node.kill()
+        segment = max(node.data.glob("log/*.log"))
+        segment.write_bytes(segment.read_bytes().rstrip(b"\0")[:-500])
+        for _ in range(2):
+            self.expect_refusal(node, f"delete {node.data}/synced")
+        (node.data / "synced").unlink()
+        node.start()
+        self.expect_queued(node, 5)
+
+    def test_a_missing_segment_is_rebuilt(self):
+        first, _, third = self.cluster.start(3)
+        third.restart()
+        self.queue(first, 20)
+        third.kill()
+        max(third.data.glob("log/*.log")).unlink()
+        self.assertEqual(harness.apus("fsck", "--data", third.data).returncode, 1)
+        third.start()
+        self.assertIn("LOG_DAMAGED", third.log)
+        self.expect_queued(third, 20)
+
+    def test_an_old_copy_of_a_directory_does_not_rejoin(self):
+        first, second, third = self.cluster.start(3)
+        third.stop()
+        copy = shutil.copytree(third.data, self.cluster.directory / "copy")
+        third.start()
+        self.queue(first, 20)
+        # The link that opens now tells the restarted node how long the log is.
+        second.restart()
+        third.stop()
+        third.data = copy
+        for _ in range(2):
+            self.expect_refusal(third, "apus ctl node evict")
