@@ -108,7 +108,7 @@ def nightly_steps(seed: int) -> list[Step]:
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
         "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
-        "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30,
+        "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
     }
     return [
         setup("cluster", "mosquitto"),

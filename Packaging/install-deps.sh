@@ -6,6 +6,7 @@
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
 #   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
+#   Packaging/install-deps.sh --databases  also the servers of `make real-destinations`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --slow-examples  also those of `make slow-examples`
@@ -68,6 +69,12 @@ fi
 
 if [ "${1:-}" = "--haproxy" ] || [ "${1:-}" = "--packaging" ]; then
     PATH="$PATH:/usr/sbin" need_command haproxy haproxy
+fi
+
+if [ "${1:-}" = "--databases" ]; then
+    need_command influxd influxdb
+    need_command /usr/sbin/clickhouse-server clickhouse-server
+    need_command /usr/sbin/pgbouncer pgbouncer
 fi
 
 if [ "${1:-}" = "--monitoring" ]; then

@@ -84,6 +84,12 @@ connector-outages: ## run every kind of sink and source through outages and kill
 	Packaging/install-deps.sh --connectors
 	OUTAGE_SECONDS=$(or $(OUTAGE_SECONDS),60) $(MAKE) end-to-end FILTER=connector_outages.py
 
+.PHONY: real-destinations
+real-destinations: ## run the sink recipes against real databases, and compare imported bridges with mosquitto's
+	Packaging/install-deps.sh --connectors
+	Packaging/install-deps.sh --databases
+	$(MAKE) end-to-end FILTER='real_*.py'
+
 repair-test: ## damage the files of a running node, and check that it is rebuilt
 	VERIFY_RUNNING_NODE=1 $(MAKE) end-to-end FILTER=test_verify.py
 

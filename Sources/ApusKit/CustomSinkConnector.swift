@@ -41,7 +41,8 @@ final class CustomSinkConnector: SinkConnector {
     func send(_ messages: ArraySlice<SinkMessage>) -> SendResult {
         let timedOut = SendResult(
             handled: 0,
-            failure: ConnectorFailure(.temporary, "the connector has not returned in time"))
+            failure: ConnectorFailure(
+                .temporary, "the connector has not returned in time", suspect: .size))
         // A task that ignores its cancellation must not be overtaken.
         guard result.withLock({ $0.take() }) != nil else { return timedOut }
         let batch = ConnectorBatch(

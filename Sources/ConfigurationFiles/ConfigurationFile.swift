@@ -13,6 +13,7 @@ package struct ConfigurationFile {
     private static let expandedBytesMax = 64 << 20
 
     private let path: String
+    private var allowsNestedLists = false
     private var valueCount = 0
     private var expandedBytes = 0
 
@@ -35,8 +36,12 @@ package struct ConfigurationFile {
     }
 
     /// Parses the bytes of a file. `path` is used in error messages.
-    package static func parse(_ bytes: [UInt8], path: String) throws(OptionError) -> OptionValue {
+    /// With `allowsNestedLists`, a list of mappings becomes a map whose names are empty.
+    package static func parse(_ bytes: [UInt8], path: String, allowsNestedLists: Bool = false)
+        throws(OptionError) -> OptionValue
+    {
         var file = ConfigurationFile(path: path)
+        file.allowsNestedLists = allowsNestedLists
         let source: YAMLText
         do throws(PolicyFileError) {
             source = try YAMLText(bytes, path: path)
@@ -66,6 +71,15 @@ package struct ConfigurationFile {
         case .scalar(let scalar):
             if scalar.text.isEmpty, !scalar.isPlain { return .cleared(mark(node.line)) }
             return .scalar(try text(of: scalar, line: node.line), mark(node.line))
+        case .sequence(let sequence)
+        where allowsNestedLists && sequence.contains { $0.scalar == nil }:
+            var items: [OptionEntry] = []
+            for item in sequence {
+                items.append(
+                    OptionEntry(
+                        name: "", mark: mark(item.line), value: try convert(item, line: line)))
+            }
+            return .map(items, mark(node.line))
         case .sequence(let sequence):
             var items: [String] = []
             for item in sequence {

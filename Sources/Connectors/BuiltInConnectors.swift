@@ -16,7 +16,7 @@ package enum BuiltInConnectors {
             let session = try RemoteSession(
                 bridge.remote,
                 clientID: definition.partitions > 1 ? "\(name)-\(context.partition)" : name,
-                filters: bridge.inbound?.filters ?? [], needsNoLocal: bridge.needsNoLocal, context)
+                filters: bridge.inbound?.mappings ?? [], needsNoLocal: bridge.needsNoLocal, context)
             let sink = MQTTSink(bridge, session)
             guard let inbound = bridge.inbound else { return sink }
             return TwoWayBridge(sink, MQTTSource(inbound, if: nil, as: Republish(), session))
@@ -36,7 +36,7 @@ package enum BuiltInConnectors {
         case .mqtt(let remote, let topics):
             let session = try RemoteSession(
                 remote, clientID: remote.clientID ?? context.remoteName(definition.name),
-                filters: topics.filters, needsNoLocal: false, context)
+                filters: topics.mappings, needsNoLocal: false, context)
             return MQTTSource(topics, if: definition.condition, as: definition.publish, session)
         }
     }

@@ -33,14 +33,15 @@ struct DefinitionFile {
         }
         let json = try CtlError.reading {
             try (try? JSONReader.decode(bytes))
-                ?? Self.json(ConfigurationFile.parse(bytes, path: path))
+                ?? Self.json(ConfigurationFile.parse(bytes, path: path, allowsNestedLists: true))
         }
         let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
             throw CtlError(.usage, "the definition has no name; add one, or give --name")
         }
         do {
-            _ = try ConnectorDefinition(role, name: name, json: json.encoded)
+            let definition = try ConnectorDefinition(role, name: name, json: json.encoded)
+            if let warning = definition.warning { notes = ["warning: " + warning] }
         } catch {
             throw CtlError(.usage, "\(path): \(error)")
         }
@@ -53,6 +54,7 @@ struct DefinitionFile {
         case .scalar(let text, _): .text(text)
         case .cleared: .text("")
         case .list(let items, _): .list(items.map(JSONValue.text))
+        case .map(let items, _) where items.first?.name == "": .list(items.map { json($0.value) })
         case .map(let entries, _): .object(entries.map { JSONMember($0.name, json($0.value)) })
         }
     }

@@ -50,7 +50,7 @@ struct SinksCommand: ConnectorGroup {
     /// `apus ctl sinks skip`.
     struct Skip: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Discard the oldest message of a sink that is stuck at it.")
+            abstract: "Make a dead letter of the message at which a sink is stuck.")
 
         @Argument var name: String
         @Option(help: "Required if the sink has several partitions.") var partition: String?
@@ -58,7 +58,9 @@ struct SinksCommand: ConnectorGroup {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.post, APIPath("sinks", name, "skip").with(["partition": partition]))
-            return .done("discarded", "The oldest message of the sink \(name)")
+            return CtlReport(
+                json: ["outcome": "discarded"],
+                text: "The oldest message of the sink \(name.printable) is now a dead letter.")
         }
     }
 }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct BridgeOrderTests {
     private func accept(_ order: inout BridgeOrder, now: Instant = .zero) {
-        for sequence in 0..<UInt64(BridgeOrder.acceptedPerStep) {
+        for sequence in 0..<UInt64(2) {
             order.send(sequence, topic: 0)
             order.accept(sequence, now: now)
         }

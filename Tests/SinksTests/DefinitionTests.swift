@@ -55,19 +55,19 @@ import Testing
         ]
         let windows = "\u{FEFF}" + lines.joined(separator: " \r\n")
         let wide: [UInt8] = windows.utf16.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] }
-        let login = #""address":"[::1]:1884","user":"u","passwordFile":"my-site.password""#
         let expected = [
-            ##"{"topics":["#"],"retained":true,"mqtt":{\##(login),"remotePrefix":"site/","##
-                + ##""inbound":{"topics":["site/#"],"remotePrefix":"site/"}}}"##,
-            #"{"topics":["a b"],"mqtt":{\#(login)}}"#,
+            #""address":"[::1]:1884","version":"3.1.1","user":"u""#, #""cleanSession":true"#,
+            ##"{"topic":"#","direction":"both","qos":1,"remotePrefix":"site/"}"##,
+            #"{"topic":"a b","direction":"in","qos":0}"#, #""passwordFile":"my-site.password""#,
         ]
         for bytes in [Array(lines.joined(separator: "\n").utf8), Array(windows.utf8), wide] {
             #expect(MosquittoBridges.recognizes(bytes))
             let bridges = try MosquittoBridges(bytes, path: "f")
-            #expect(
-                bridges.definitions.map { String(decoding: $0.json, as: UTF8.self) } == expected)
+            try #require(bridges.definitions.count == 1)
+            let json = String(decoding: bridges.definitions[0].json, as: UTF8.self)
+            #expect(expected.filter { !json.contains($0) } == [])
             let notes = bridges.notes.joined()
-            #expect(notes.contains("f:9: cleansession is not") && !notes.contains("hunter2"))
+            #expect(notes.contains("f:8: remote_password is not") && !notes.contains("hunter2"))
         }
         #expect(!MosquittoBridges.recognizes(Array("name : a".utf8)))
     }

@@ -26,6 +26,9 @@ import Testing
         }
         let url = "http://h/" + (place == "url" ? template : "")
         let more = [
+            place.contains("/") ? place : "":
+                #","body":\#(template.quotedForJSON),"headers":{"Content-Type":"\#(place)"}"#,
+            "rows": #","body":\#(template.quotedForJSON),"forEach":"payload.l""#,
             "body": #","body":\#(template.quotedForJSON)"#,
             "header": #","headers":{"X":"\#(template)"}"#,
         ]
@@ -69,10 +72,32 @@ import Testing
             "body", "m,t=${topic[1]} v=${topic[2]}i ${time}",
             "m,t=a\\ b\\,c v=7i 1709251199007000005\n"
         ),
-        ("body", #"m s="x ${payload.s}",b=${payload.t}"#, #"m s="x a\"\\😀",b=true\#n"#),
+        (
+            "body", #"m s="x ${payload.s}",b=${payload.t}"#,
+            #"m s="x a\"\\😀",b=true 1709251199007000005\#n"#
+        ),
         ("body", "m v=${topic[1]}", nil), ("body", "m,t=${payload.s} v=1", nil),
         ("body", #"m s="${payload.nl}""#, nil), ("body", "${payload}", nil),
         ("url", "${topic}?q=${payload.nl}", "http://h/d%2Fa%20b%2Cc%2F7?q=a%0D%0Ab"),
+        ("body", "m,t=${payload.z ?? null} a=${payload.z ?? null},b=1 5", "m b=1 5\n"),
+        ("body", "m ${fields(json('{\"a\":{\"b\":1},\"c\":null}'))} 5", "m a_b=1 5\n"),
+        ("body", "m v=1 ${'2024-02-29T23:59:59.123456789Z'}", "m v=1 1709251199123456789\n"),
+        (
+            "body", "[${payload.l[0] * 2 + 1},${round(10 / 3, 2)},${payload.n + 1}]",
+            "[[4,3.33,9007199254740994]]"
+        ),
+        (
+            "body", "[${if(payload.t == true, upper(topic[0]), 0)},${fromBase64('aGk=')}]",
+            #"[["D","hi"]]"#
+        ),
+        ("body", "[${1 / 0}]", nil), ("body", "[${seconds(time)}]", "[[1709251199]]"),
+        (
+            "rows", #"{"i":${index},"v":${number(item) ?? null}}"#,
+            #"[{"i":0,"v":1.5},{"i":1,"v":null}]"#
+        ),
+        ("text/csv", "${topic[1]},${payload.s}", "\"a b,c\",\"a\"\"\\😀\"\n"),
+        ("text/xml", "<a>${'<&'}</a>", "<a>&lt;&amp;</a>\n"),
+        ("body", #"m{a="${payload.s}"} ${topic[2]}"#, #"m{a="a\"\\😀"} 7\#n"#),
         ("url", "${payload.up}/x", nil), ("header", "${payload.nl}", nil),
         ("topic", "x/${topic[1:]}", "x/a b,c/7"), ("topic", "x/${property.k}", nil),
     ]

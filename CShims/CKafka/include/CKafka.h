@@ -15,7 +15,8 @@
     F(event_topic_partition_list) F(event_destroy) \
     F(headers_new) F(header_add) F(header_get_all) F(headers_destroy) F(producev) F(purge) \
     F(topic_partition_list_new) F(topic_partition_list_add) F(topic_partition_list_destroy) \
-    F(assign) F(consume_queue) F(commit_queue) \
+    F(assign) F(consume_queue) F(commit_queue) F(committed) \
+    F(get_watermark_offsets) F(query_watermark_offsets) \
     F(message_headers) F(message_timestamp) F(message_destroy)
 
 // Each member is the function `rd_kafka_<member>`.

@@ -12,7 +12,7 @@ import Policy
 /// Rates are in thousandths per second, so that every value of two nodes can be added.
 struct MetricsSample {
     private enum Part: UInt64 {
-        case gauge = 1, rate, drops, latency
+        case gauge = 1, rate, drops, latency, sinks
 
         func key(_ id: UInt8, bucket: Int = 0) -> UInt64 {
             rawValue << 16 | UInt64(id) << 8 | UInt64(bucket)
@@ -30,15 +30,11 @@ struct MetricsSample {
     private static let membersKey = Part.gauge.key(MetricID.nodes.rawValue)
 
     private var values: [UInt64: UInt64] = [:]
-    /// The number of entries that were added.
-    private(set) var entryCount = 0
 
     init() {}
 
     init(from before: NodeMetrics, to after: NodeMetrics, seconds: Double) {
-        func rate(_ old: UInt64, _ new: UInt64) -> UInt64 {
-            UInt64(min(Double(new - min(old, new)) * 1_000 / max(seconds, 0.001), 1e17))
-        }
+        func rate(_ old: UInt64, _ new: UInt64) -> UInt64 { Self.rate(old, new, seconds: seconds) }
         for (id, _) in Self.gauges { values[Part.gauge.key(id.rawValue)] = after[id] }
         for (id, _) in Self.counters {
             values[Part.rate.key(id.rawValue)] = rate(before[id], after[id])
@@ -55,6 +51,26 @@ struct MetricsSample {
         }
     }
 
+    static func rate(_ old: UInt64, _ new: UInt64, seconds: Double) -> UInt64 {
+        UInt64(min(Double(new - min(old, new)) * 1_000 / max(seconds, 0.001), 1e17))
+    }
+
+    /// Adds the sums over all sinks. `delivered` keeps their count from one call to the next.
+    mutating func addSinks(
+        _ readings: [ServiceMetricRegistry.Reading], delivered: inout UInt64, seconds: Double
+    ) {
+        func sum(_ name: String, where isWanted: ([String]) -> Bool) -> UInt64 {
+            readings.first { $0.metric.name == name }?.samples.reduce(0) {
+                $0 + (isWanted($1.labels) ? $1.value : 0)
+            } ?? 0
+        }
+        let total = sum("sink_messages_total") { $0[1] == "sink" && $0[3] == "delivered" }
+        values[Part.sinks.key(0)] = Self.rate(
+            exchange(&delivered, with: total), total, seconds: seconds)
+        values[Part.sinks.key(1)] = total
+        values[Part.sinks.key(2)] = sum("sink_queues") { _ in true }
+    }
+
     private static func named(_ ids: [MetricID]) -> [(id: MetricID, name: String)] {
         MetricTable.rows.filter { ids.contains($0.metric) }.map { ($0.metric, $0.family.name) }
     }
@@ -64,7 +80,6 @@ struct MetricsSample {
     }
 
     mutating func add(_ entry: JournalEntry) {
-        entryCount += 1
         for index in stride(from: 1, to: entry.numbers.count, by: 2) {
             let (key, value) = (entry.numbers[index - 1], entry.numbers[index])
             let known = values[key] ?? 0
@@ -101,6 +116,11 @@ struct MetricsSample {
         return [
             "gauges": .object(gauges), "rates": .object(rates), "drops": .object(drops),
             "p50": quantiles(0.5), "p99": quantiles(0.99),
+            "sinks": [
+                "rate": rate(values[Part.sinks.key(0)]),
+                "delivered": .number(values[Part.sinks.key(1)] ?? 0),
+                "queues": .number(values[Part.sinks.key(2)] ?? 0),
+            ],
         ]
     }
 

@@ -35,26 +35,33 @@ enum MonitorEndpoint {
 
     static func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("since", "node")
+        return try await history(.samples, request) { entries in
+            let sum = entries.reduce(into: MetricsSample()) { $0.add($1) }
+            let isPartial = request.query("node") == nil && entries.count < sum.members
+            return sum.json.adding(["nodes": .integer(entries.count), "partial": .flag(isPartial)])
+        }
+    }
+
+    /// `merge` makes one sample of the nodes' entries for one time.
+    static func history(
+        _ topic: JournalEntry.Topic, _ request: AdminRequest, merge: ([JournalEntry]) -> JSONValue
+    ) async throws(Problem) -> APIResponse {
         let (now, interval) = (request.wallTime.milliseconds, MonitorLimits.sampleMilliseconds)
         let since = UInt64(try request.number("since", 0...Int.max) ?? 0)
         let oldest = now - min(now, interval * UInt64(MonitorLimits.samplesMax))
-        let responses = try await journals(.samples, from: max(since + 1, oldest), request)
-        var sums: [UInt64: MetricsSample] = [:]
+        let responses = try await journals(topic, from: max(since + 1, oldest), request)
+        var sums: [UInt64: [JournalEntry]] = [:]
         for (_, entries) in responses.journals {
             // After a clock was set back, a time can appear twice.
             var seen: Set<UInt64> = []
             for entry in entries.reversed() where seen.insert(entry.time).inserted {
-                sums[entry.time, default: MetricsSample()].add(entry)
+                sums[entry.time, default: []].append(entry)
             }
         }
-        let samples = sums.sorted { $0.key < $1.key }.compactMap { time, sum -> JSONValue? in
+        let samples = sums.sorted { $0.key < $1.key }.compactMap { time, entries -> JSONValue? in
             // Some nodes may not have taken the newest sample yet.
-            if sum.entryCount < responses.outcomes.count, time + interval / 2 > now { return nil }
-            let isPartial = request.query("node") == nil && sum.entryCount < sum.members
-            return sum.json.adding([
-                "time": .number(time), "nodes": .integer(sum.entryCount),
-                "partial": .flag(isPartial),
-            ])
+            if entries.count < responses.outcomes.count, time + interval / 2 > now { return nil }
+            return merge(entries).adding(["time": .number(time)])
         }
         return responses.response([
             "time": .number(now), "intervalSeconds": .number(interval / 1_000),

@@ -14,6 +14,8 @@ package final class NodeMonitor: Sendable {
     /// What the thread keeps from one round to the next.
     private struct Rounds {
         var rules = AlertRules()
+        var sinks = SinkSample.Table()
+        var delivered: UInt64 = 0
         var last: (metrics: NodeMetrics, at: Instant)?
     }
 
@@ -21,6 +23,7 @@ package final class NodeMonitor: Sendable {
     private let certificates: [(listener: String, store: TLSContextStore)]
     private let wallTime: @Sendable () -> WallTime
     private let samples = NodeJournal(countMax: MonitorLimits.samplesMax)
+    private let sinkSamples = NodeJournal(countMax: MonitorLimits.samplesMax)
     private let options: Guarded<RunningOptions>
     /// The parts that the last reload could not apply.
     private let failedSubjects = Guarded<[String]>([])
@@ -38,6 +41,7 @@ package final class NodeMonitor: Sendable {
         gateway[.start] = NodeJournal([JournalEntry(time: wallTime().milliseconds)])
         gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)])
         gateway[.samples] = samples
+        gateway[.sinkSamples] = sinkSamples
         gateway[.logLines] = log.lines
         gateway[.logWarnings] = log.warnings
     }
@@ -117,9 +121,16 @@ package final class NodeMonitor: Sendable {
         rounds.rules.tracker.now = now
         if let metrics, let last = rounds.last {
             let seconds = Double((now - last.at).nanoseconds) / 1e9
-            let sample = MetricsSample(from: last.metrics, to: metrics, seconds: seconds)
-            samples.append(
-                sample.entry(at: (time.milliseconds + interval / 10) / interval * interval))
+            let (readings, mark) = (
+                gateway.serviceMetrics.readings,
+                (time.milliseconds + interval / 10) / interval * interval
+            )
+            var sample = MetricsSample(from: last.metrics, to: metrics, seconds: seconds)
+            sample.addSinks(readings, delivered: &rounds.delivered, seconds: seconds)
+            samples.append(sample.entry(at: mark))
+            let earlier = exchange(&rounds.sinks, with: SinkSample.table(readings))
+            sinkSamples.append(
+                SinkSample.entry(from: earlier, to: rounds.sinks, seconds: seconds, at: mark))
             let work =
                 metrics[latency: .loopTurn].seconds - last.metrics[latency: .loopTurn].seconds
             rounds.rules.check(sample, busy: work / seconds / Double(metrics.loops.count))

@@ -34,8 +34,12 @@ struct BatchProgress {
 
     mutating func confirm(_ offset: Int) { _ = end(offset, .handled) }
 
-    mutating func reject(_ offset: Int, _ reason: String) {
-        if end(offset, .handled) { rejections.append(.init(offset: offset, reason: reason)) }
+    mutating func reject(
+        _ offset: Int, _ reason: String, _ evidence: SendResult.Evidence = .certain
+    ) {
+        if end(offset, .handled) {
+            rejections.append(.init(offset: offset, reason: reason, evidence))
+        }
     }
 
     /// Keeps the first failure, unless a later one is more specific.

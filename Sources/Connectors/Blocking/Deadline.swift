@@ -34,7 +34,8 @@ struct Deadline {
         guard left > 0 else {
             throw ConnectorFailure(
                 .temporary,
-                "timed out: \(peer) did not respond within \(Units.text(duration: timeout))")
+                "timed out: \(peer) did not respond within \(Units.text(duration: timeout))",
+                suspect: .size)
         }
         return Int32(min(left / 1_000_000 + 1, Self.sliceMilliseconds))
     }

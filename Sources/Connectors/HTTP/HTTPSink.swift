@@ -3,7 +3,8 @@ import Integrations
 import Policy
 import Sinks
 
-/// Sends one request at a time. Any 2xx status confirms all its messages.
+/// Sends one request at a time. A 2xx status confirms all its messages, except the failed items of
+/// a `BulkResponse`.
 final class HTTPSink: SinkConnector {
     private static let retryAfterSecondsMax = 600
     /// `send` returns after this time, so that the messages so far are acknowledged.
@@ -29,40 +30,66 @@ final class HTTPSink: SinkConnector {
         let turnEnd = Deadline.now + Self.turnTime
         while handled < batch.count, Deadline.now < turnEnd {
             var request = HTTPBatch(destination)
-            var end = handled
+            var rows: [Int] = []
             for message in batch.dropFirst(handled) {
+                let before = request.rowCount
                 do {
                     guard try request.add(message) else { break }
                 } catch {
-                    rejections.append(.init(offset: end, reason: error.reason))
+                    rejections.append(.init(offset: handled + rows.count, reason: error.reason))
                 }
-                end += 1
+                rows.append(request.rowCount - before)
             }
             // Receivers drop a request whose ID they know, so half a batch needs another ID.
-            let id = "\(batch[batch.startIndex + handled].id)-\(end - handled)"
-            do {
-                if !request.isEmpty { try post(&request, id: id) }
-            } catch {
-                guard error.kind == .message, end - handled == 1 else {
-                    if error.kind != .message { client = nil }
-                    return SendResult(handled: handled, rejections: rejections, failure: error)
-                }
-                rejections.append(.init(offset: handled, reason: error.reason))
+            let id = "\(batch[batch.startIndex + handled].id)-\(rows.count)"
+            let result =
+                request.rowCount == 0
+                ? SendResult(handled: rows.count) : send(&request, id: id, rows: rows)
+            rejections += result.rejections.map {
+                .init(offset: handled + $0.offset, reason: $0.reason, $0.evidence)
             }
-            handled = end
+            handled += result.handled
+            // The caller decides how many refusals in a row are worth trying.
+            guard result.failure == nil, result.rejections.isEmpty else {
+                return SendResult(handled: handled, rejections: rejections, failure: result.failure)
+            }
         }
         return SendResult(handled: handled, rejections: rejections)
     }
 
-    private func post(_ request: inout HTTPBatch, id: String) throws(ConnectorFailure) {
+    private func send(_ request: inout HTTPBatch, id: String, rows: [Int]) -> SendResult {
+        do {
+            return try post(&request, id: id, rows: rows)
+        } catch {
+            if error.kind != .message { client = nil }
+            guard error.kind == .message, rows.count == 1 else {
+                return SendResult(handled: 0, failure: error)
+            }
+            return SendResult(
+                handled: 1, rejections: [.init(offset: 0, reason: error.reason, .refused)])
+        }
+    }
+
+    private func post(_ request: inout HTTPBatch, id: String, rows: [Int]) throws(ConnectorFailure)
+        -> SendResult
+    {
         let client = if let client { client } else { try HTTPSinkClient(destination, context) }
         self.client = client
         let response = try client.send(&request, id: id)
-        let start = "\(destination.origin) responded with status \(response.status)"
+        var start: String {
+            "\(destination.origin) responded with status \(response.status)"
+                + client.excerpt(of: response.body)
+        }
         switch response.status {
-        case 200..<300: return
+        case 200..<300:
+            guard let bulk = BulkResponse(response.body) else {
+                return SendResult(handled: rows.count)
+            }
+            return bulk.result(rows: rows) {
+                "\(destination.origin) has not stored an item" + client.excerpt(of: $0)
+            }
         case 400, 409, 413, 422:
-            throw ConnectorFailure(.message, start + client.excerpt(of: response))
+            throw ConnectorFailure(.message, start)
         // Otherwise a publisher could block the sink by choosing a topic.
         case 404 where destination.hasVaryingTarget, 414 where destination.hasVaryingTarget,
             431 where destination.hasVaryingTarget:
@@ -76,7 +103,8 @@ final class HTTPSink: SinkConnector {
         case 408, 423, 425, 429, 500...:
             let seconds = min(response.retryAfterSeconds, Self.retryAfterSecondsMax)
             throw ConnectorFailure(
-                .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil)
+                .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil,
+                suspect: [408: .size, 504: .size, 500: .content][response.status])
         default:
             throw ConnectorFailure(.configuration, start + "; check http.url, method and headers")
         }

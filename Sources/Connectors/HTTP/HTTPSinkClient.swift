@@ -6,7 +6,8 @@ import Sinks
 
 /// The connection of an `HTTPSink`, with the contents of its secret files.
 struct HTTPSinkClient {
-    private static let responseBytesMax = 64 << 10
+    /// A `BulkResponse` has some hundred bytes for each item.
+    private static let responseBytesMax = 4 << 20
     private static let excerptLength = 200
 
     private let destination: HTTPDestination
@@ -62,14 +63,15 @@ struct HTTPSinkClient {
     }
 
     /// The server's explanation. It is omitted if it repeats a secret.
-    func excerpt(of response: HTTPExchange.Response) -> String {
+    func excerpt(of whole: [UInt8]) -> String {
+        let body = whole.prefix(2 * Self.excerptLength)
         let secrets = secretHeaders.compactMap { $0.value.split(separator: " ").last }
         let repeatsSecret = (secrets + destination.querySecrets).contains {
-            response.body.firstRange(of: $0.utf8.prefix(8)) != nil
+            body.firstRange(of: $0.utf8.prefix(8)) != nil
         }
         guard !repeatsSecret else { return "; the body is not shown, because it has a secret" }
-        guard !response.body.isEmpty else { return "" }
-        return ": " + String(decoding: response.body.prefix(Self.excerptLength), as: UTF8.self)
+        guard !body.isEmpty else { return "" }
+        return ": " + String(decoding: body.prefix(Self.excerptLength), as: UTF8.self)
     }
 
     private func failure(_ cause: HTTPFailure) -> ConnectorFailure {
@@ -78,8 +80,9 @@ struct HTTPSinkClient {
         case .untrustedCertificate:
             ConnectorFailure(.configuration, reason + "; see http.tls.authoritiesFile")
         case .certificateForOtherName, .notTLS, .invalid: ConnectorFailure(.configuration, reason)
-        case .nameNotFound, .unreachable, .connectTimedOut, .handshakeFailed, .timedOut,
-            .bodyTooLong, .broken:
+        case .timedOut: ConnectorFailure(.temporary, reason, suspect: .size)
+        case .broken: ConnectorFailure(.temporary, reason, suspect: .content)
+        case .nameNotFound, .unreachable, .connectTimedOut, .handshakeFailed, .bodyTooLong:
             ConnectorFailure(.temporary, reason)
         }
     }

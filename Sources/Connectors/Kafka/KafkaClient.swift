@@ -54,8 +54,9 @@ final class KafkaClient {
         let gap = reported == nil ? Self.probeInterval : Self.probeGapMin
         if let lastProbe, Deadline.now < lastProbe + gap { return handle }
         do {
-            partitionCounts = try topics.indices.map { index throws(ConnectorFailure) in
-                try probe(handle, topic: index)
+            if topics.isEmpty { _ = try probe(handle, topic: nil) }
+            partitionCounts = try topics.map { name throws(ConnectorFailure) in
+                try probe(handle, topic: name)
             }
         } catch {
             throw close(after: error)
@@ -84,11 +85,11 @@ final class KafkaClient {
     func close(after failure: ConnectorFailure) -> ConnectorFailure {
         defer { close() }
         guard failure.kind == .temporary, let reported else { return failure }
-        return ConnectorFailure(reported.kind, "\(failure); \(reported)")
+        return ConnectorFailure(reported.kind, "\(failure); \(reported)", suspect: failure.suspect)
     }
 
     /// A short query comes first, so that a refused connection or login is explained at once.
-    private func probe(_ handle: KafkaHandle, topic: Int) throws(ConnectorFailure) -> Int32 {
+    func probe(_ handle: KafkaHandle, topic: String?) throws(ConnectorFailure) -> Int32 {
         let (deadline, whole) = (deadline, Int32(clamping: cluster.timeout.nanoseconds / 1_000_000))
         let first = try deadline.run {
             handle.partitionCount(ofTopic: topic, milliseconds: min(3_000, whole / 2))

@@ -15,6 +15,8 @@ final class KafkaHandle: @unchecked Sendable {
     /// Nil for a producer.
     let records: OpaquePointer?
     let topics: [OpaquePointer]
+    /// The topics that a template has named. Only the connector's thread uses this.
+    private var named: [String: OpaquePointer] = [:]
 
     init(
         _ type: rd_kafka_type_t, _ options: Options, topics names: [String], _ library: KafkaLibrary
@@ -48,19 +50,29 @@ final class KafkaHandle: @unchecked Sendable {
             _ = call.purge(client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT)
         }
         while let event = call.queue_poll(events, 0) { call.event_destroy(event) }
-        for topic in topics { call.topic_destroy(topic) }
+        for topic in topics + named.values { call.topic_destroy(topic) }
         for queue in [events, records] where queue != nil { call.queue_destroy(queue) }
         call.destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE)
     }
 
-    /// Asks a broker for the number of partitions of a topic. The call cannot be interrupted.
-    func partitionCount(ofTopic index: Int, milliseconds: Int32) -> Result<Int32, ConnectorFailure>
-    {
+    func topic(named name: String) -> OpaquePointer? {
+        if named[name] == nil { named[name] = library.call.topic_new(client, name, nil) }
+        return named[name]
+    }
+
+    /// Asks a broker for the number of partitions of a topic, or without one only whether it
+    /// responds. The call cannot be interrupted.
+    func partitionCount(ofTopic name: String?, milliseconds: Int32) -> Result<
+        Int32, ConnectorFailure
+    > {
         var metadata: UnsafePointer<rd_kafka_metadata>?
-        let code = library.call.metadata(client, 0, topics[index], &metadata, milliseconds)
-        let subject = "Kafka topic " + String(nullable: library.call.topic_name(topics[index]))
+        let asked = name.flatMap { library.call.topic_new(client, $0, nil) }
+        defer { if let asked { library.call.topic_destroy(asked) } }
+        let code = library.call.metadata(client, 0, asked, &metadata, milliseconds)
+        let subject = name.map { "Kafka topic " + $0 } ?? "Kafka"
         guard let metadata else { return .failure(library.failure(code, subject)) }
         defer { library.call.metadata_destroy(metadata) }
+        if name == nil { return .success(0) }
         let topic = metadata.pointee.topic_cnt > 0 ? metadata.pointee.topics?.pointee : nil
         guard let topic, topic.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
             return .failure(

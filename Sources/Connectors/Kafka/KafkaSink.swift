@@ -7,9 +7,18 @@ import Sinks
 /// The producer is idempotent, and stops at the first record that Kafka refuses, so that no later
 /// one overtakes it. It is replaced after every failure.
 final class KafkaSink: SinkConnector {
+    private enum Target {
+        case topic(OpaquePointer?)
+        case rejected(String, SendResult.Evidence)
+    }
+
+    /// A batch ends after this time of looking up new topics.
+    private static let lookupTime = Duration.milliseconds(500)
+
     private let destination: KafkaDestination
     private let client: KafkaClient
     private var idText = ByteWriter()
+    private var topics = KafkaTopics()
 
     init(_ destination: KafkaDestination, name: String, _ context: ConnectorContext)
         throws(ConnectorFailure)
@@ -23,18 +32,30 @@ final class KafkaSink: SinkConnector {
             ("message.max.bytes", String(destination.maximumRecordSize)),
         ]
         client = try KafkaClient(
-            RD_KAFKA_PRODUCER, destination.cluster, topics: [destination.topic], options: options,
+            RD_KAFKA_PRODUCER, destination.cluster,
+            topics: destination.hasVaryingTopic ? [] : [destination.topic], options: options,
             context)
     }
 
     func maintain() throws(ConnectorFailure) { _ = try client.open() }
-    func close() { client.close() }
+    func close() {
+        client.close()
+        topics = KafkaTopics()
+    }
 
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
         var progress = BatchProgress(count: batch.count)
         do {
+            if topics.isFull { close() }
             let handle = try client.open()
-            for message in batch where progress.canStart { produce(message, handle, &progress) }
+            for (message, target) in zip(batch, try targets(of: batch, handle))
+            where progress.canStart {
+                switch target {
+                case .topic(let topic): produce(message, to: topic, handle, &progress)
+                case .rejected(let reason, let evidence):
+                    progress.reject(progress.start(), reason, evidence)
+                }
+            }
             var deadline = client.deadline
             while progress.pending > 0 {
                 client.poll(milliseconds: try deadline.slice()) { event in
@@ -46,20 +67,46 @@ final class KafkaSink: SinkConnector {
             progress.fail(error)
         }
         let result = progress.result
+        if result.failure != nil { topics = KafkaTopics() }
         return SendResult(
             handled: result.handled, rejections: result.rejections,
             failure: result.failure.map(client.close(after:)))
     }
 
+    /// The topics for a prefix of the batch.
+    private func targets(of batch: ArraySlice<SinkMessage>, _ handle: KafkaHandle)
+        throws(ConnectorFailure) -> [Target]
+    {
+        guard destination.hasVaryingTopic else {
+            return Array(repeating: .topic(handle.topics[0]), count: batch.count)
+        }
+        var targets: [Target] = []
+        let end = Deadline.now + Self.lookupTime
+        for message in batch {
+            guard targets.isEmpty || Deadline.now < end && !topics.isFull else { break }
+            switch Result(catching: { () throws(TemplateError) in
+                try destination.topic(for: message)
+            }) {
+            case .failure(let error): targets.append(.rejected(error.reason, .certain))
+            case .success(let name):
+                let problem = try topics.problem(of: name, client, handle)
+                targets.append(
+                    problem.map { .rejected($0, .doubtful) } ?? .topic(handle.topic(named: name)))
+            }
+        }
+        return targets
+    }
+
     private func produce(
-        _ message: SinkMessage, _ handle: KafkaHandle, _ progress: inout BatchProgress
+        _ message: SinkMessage, to topic: OpaquePointer?, _ handle: KafkaHandle,
+        _ progress: inout BatchProgress
     ) {
         let offset = progress.start()
         do {
             let (key, value) = try destination.record(for: message)
             let code = withUnsafePointer(to: client.library.call) {
                 apus_kafka_produce(
-                    $0, handle.client, handle.topics[0], key, key?.count ?? 0, value, value.count,
+                    $0, handle.client, topic, key, key?.count ?? 0, value, value.count,
                     headers(of: message), Int64(clamping: message.time.milliseconds), offset)
             }
             if code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE {

@@ -17,6 +17,7 @@ final class KafkaSource: SourceConnector {
     private static let batchBytesMax = 1 << 20
     private static let prefetchKilobytes = 16_384
     private static let headersMax = 128
+    private static let queryMilliseconds: Int32 = 3_000
 
     private let definition: SourceDefinition
     private let client: KafkaClient
@@ -26,16 +27,22 @@ final class KafkaSource: SourceConnector {
     /// The next offset of each partition of `assigned` that has advanced since the last commit.
     private var offsets: [Partition: Int64] = [:]
     private var hasUncommittedRecords = false
+    private let startsAtEnd: Bool
+    /// The offset that should come next in each partition, and whether it is from the group.
+    private var expected: [Partition: (offset: Int64, isStored: Bool)] = [:]
 
     init(_ definition: SourceDefinition, _ origin: KafkaOrigin, _ context: ConnectorContext)
         throws(ConnectorFailure)
     {
         self.definition = definition
+        startsAtEnd = origin.start == "latest"
         let name = context.remoteName(definition.name)
         let options = [
             ("client.id", name), ("group.id", origin.group ?? name),
             ("enable.auto.commit", "false"),
-            ("enable.auto.offset.store", "false"), ("auto.offset.reset", origin.start),
+            ("enable.auto.offset.store", "false"),
+            // This applies when retention has removed the stored offset.
+            ("auto.offset.reset", "earliest"),
             // With `latest`, a partition needs a stored offset before its first record. The next
             // owner would otherwise start at a later end.
             ("enable.partition.eof", String(origin.start == "latest")),
@@ -64,6 +71,9 @@ final class KafkaSource: SourceConnector {
             count += 1
             let partition = Partition(topic: record.pointee.rkt, number: record.pointee.partition)
             if record.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF {
+                batch.warning =
+                    gap(before: record.pointee.offset, in: partition, handle) ?? batch.warning
+                expected[partition] = (record.pointee.offset, false)
                 offsets[partition] = record.pointee.offset
                 continue
             }
@@ -71,6 +81,9 @@ final class KafkaSource: SourceConnector {
                 throw client.close(
                     after: client.library.failure(record.pointee.err, "cannot read from Kafka"))
             }
+            batch.warning =
+                gap(before: record.pointee.offset, in: partition, handle) ?? batch.warning
+            expected[partition] = (record.pointee.offset + 1, false)
             let message = message(record)
             bytes += record.pointee.len + record.pointee.key_len + message.properties.count
             batch.add(message, if: definition.condition, as: definition.publish)
@@ -116,12 +129,62 @@ final class KafkaSource: SourceConnector {
                     Int64(isAdded ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_STORED)
             }
         }
+        try resolve(&starts, handle)
         let code = withList(starts) { call.assign(handle.client, $0) }
         guard code == RD_KAFKA_RESP_ERR_NO_ERROR else {
             throw client.close(after: client.library.failure(code, "cannot read from Kafka"))
         }
         (assigned, assignedCounts, offsets) = (handle, client.partitionCounts, [:])
         return handle
+    }
+
+    /// Replaces `OFFSET_STORED` by the group's offset, or by `start` where it has none.
+    private func resolve(_ starts: inout [Partition: Int64], _ handle: KafkaHandle)
+        throws(ConnectorFailure)
+    {
+        let asked = starts.filter { $0.value == RD_KAFKA_OFFSET_STORED }
+        expected = [:]
+        guard !asked.isEmpty else { return }
+        let code = withList(asked) { list in
+            let code = call.committed(handle.client, .init(mutating: list), Self.queryMilliseconds)
+            guard code == RD_KAFKA_RESP_ERR_NO_ERROR, let list = list?.pointee else { return code }
+            for entry in UnsafeBufferPointer(start: list.elems, count: Int(list.cnt)) {
+                guard entry.err == RD_KAFKA_RESP_ERR_NO_ERROR else { return entry.err }
+                let index = definition.topics.firstIndex(of: String(nullable: entry.topic))
+                let partition = Partition(
+                    topic: index.map { handle.topics[$0] }, number: entry.partition)
+                if entry.offset >= 0 { expected[partition] = (entry.offset, true) }
+                starts[partition] =
+                    expected[partition]?.offset
+                    ?? Int64(startsAtEnd ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING)
+            }
+            return code
+        }
+        guard code != RD_KAFKA_RESP_ERR_NO_ERROR else { return }
+        throw client.close(
+            after: client.library.failure(code, "cannot read the offsets of kafka.group"))
+    }
+
+    /// Describes the records that retention has removed before they were read. Compaction and
+    /// transactions leave gaps too, but those lie after the start of the partition.
+    private func gap(before offset: Int64, in partition: Partition, _ handle: KafkaHandle)
+        -> String?
+    {
+        guard let next = expected[partition], offset != next.offset else { return nil }
+        let name = String(nullable: call.topic_name(partition.topic))
+        let subject = "partition \(partition.number) of Kafka topic \(name)"
+        if offset < next.offset {
+            return "\(subject) has gone back from offset \(next.offset) to \(offset)"
+        }
+        var (low, high) = (offset, offset)
+        _ =
+            next.isStored
+            ? call.query_watermark_offsets(
+                handle.client, name, partition.number, &low, &high, Self.queryMilliseconds)
+            : call.get_watermark_offsets(handle.client, name, partition.number, &low, &high)
+        guard low > next.offset else { return nil }
+        return
+            "\(subject) has a gap: offsets \(next.offset) to \(offset - 1) were removed unread"
     }
 
     private func withList(

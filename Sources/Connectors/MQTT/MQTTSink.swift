@@ -22,7 +22,7 @@ final class MQTTSink: SinkConnector {
         .malformedPacket, .protocolError, .retainNotSupported,
     ]
 
-    private let bridge: MQTTDestination
+    private let destination: MQTTDestination
     private let session: RemoteSession
     /// How many of the next messages are sent singly.
     private var suspects = 0
@@ -31,10 +31,12 @@ final class MQTTSink: SinkConnector {
     private var nextSend = Instant.zero
     private var order = BridgeOrder()
 
-    init(_ bridge: MQTTDestination, _ session: RemoteSession) {
-        self.bridge = bridge
+    init(_ destination: MQTTDestination, _ session: RemoteSession) {
+        self.destination = destination
         self.session = session
     }
+
+    var bridge: BridgeState? { session.state }
 
     func maintain() throws(ConnectorFailure) { try session.maintain() }
     func close() { session.close() }
@@ -54,7 +56,8 @@ final class MQTTSink: SinkConnector {
                 suspects = max(suspects, min(progress.pending, Self.suspectsMax))
                 if isSingle, let id = batch.first?.id, countClose(at: id) == Self.closesMax {
                     progress.reject(
-                        0, "\(error), \(Self.closesMax) times in response to this message")
+                        0, "\(error), \(Self.closesMax) times in response to this message",
+                        .doubtful)
                     suspects = 1
                 }
             }
@@ -82,8 +85,9 @@ final class MQTTSink: SinkConnector {
         _ batch: ArraySlice<SinkMessage>, over socket: RemoteSocket, _ progress: inout BatchProgress
     ) throws(ConnectorFailure) {
         let limits = socket.input.connack?.properties ?? ConnackProperties()
-        let encoder = PublishEncoder(bridge, limits, version: socket.input.version)
-        let window = min(Int(limits.receiveMaximum), bridge.receiveMaximum ?? Self.defaultWindow)
+        let encoder = PublishEncoder(destination, limits, version: socket.input.version)
+        let window = min(
+            Int(limits.receiveMaximum), destination.receiveMaximum ?? Self.defaultWindow)
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
@@ -94,20 +98,25 @@ final class MQTTSink: SinkConnector {
             if let failure = socket.failure { throw failure }
             if progress.pending == 0 { deadline = deadline.renewed }
             var hasRoom = mayStart
+            var unacknowledged: [Int] = []
             socket.write { writer in
                 while hasRoom, progress.canStart {
                     let message = batch[batch.startIndex + progress.started]
                     let topic = BucketHash.hash(message.topic)
                     hasRoom = progress.pending < window && order.hasRoom(for: topic)
                     guard hasRoom, takeRateToken() else { break }
-                    if start(message, encoder, &writer, &progress), encoder.mayBeRefused {
+                    let qos = start(message, encoder, &writer, &progress)
+                    if qos == .atMostOnce { unacknowledged.append(progress.started - 1) }
+                    if qos == .atLeastOnce, encoder.mayBeRefused {
                         order.send(message.id.sequence, topic: topic)
                     }
                 }
             }
-            if encoder.qos == .atMostOnce, progress.pending > 0 {
+            if !unacknowledged.isEmpty {
                 try socket.ping(deadline)
-                for offset in 0..<progress.started { progress.confirm(offset) }
+                for offset in unacknowledged { progress.confirm(offset) }
+                readAcknowledgements(socket, of: batch, &progress)
+                deadline = deadline.renewed
             }
             var pause = progress.pending > 0 ? Duration.milliseconds(try deadline.slice()) : .zero
             if hasRoom, progress.canStart {
@@ -120,11 +129,11 @@ final class MQTTSink: SinkConnector {
         }
     }
 
-    /// Returns whether the message was written.
+    /// Returns the QoS with which the message was written, if it was.
     private func start(
         _ message: SinkMessage, _ encoder: PublishEncoder, _ writer: inout ByteWriter,
         _ progress: inout BatchProgress
-    ) -> Bool {
+    ) -> QoS? {
         let offset = progress.start()
         switch order.outcome(of: message.id.sequence) {
         case .accepted: progress.confirm(offset)
@@ -132,13 +141,12 @@ final class MQTTSink: SinkConnector {
             progress.reject(offset, reason + ", and accepted a later one of its topic")
         case nil:
             do {
-                try encoder.encode(message, packetID: UInt16(offset + 1), into: &writer)
-                return true
+                return try encoder.encode(message, packetID: UInt16(offset + 1), into: &writer)
             } catch {
                 progress.reject(offset, error.reason)
             }
         }
-        return false
+        return nil
     }
 
     private func readAcknowledgements(
@@ -157,7 +165,7 @@ final class MQTTSink: SinkConnector {
             let reason = "\(session.remote.address) refused a message: \(code.explanation)"
             if Self.messageFaults.contains(code) {
                 order.end(sequence)
-                progress.reject(offset, reason)
+                progress.reject(offset, reason, .refused)
             } else {
                 order.refuse(sequence, reason, now: now)
                 progress.fail(ConnectorFailure(.temporary, reason), at: offset)
@@ -167,7 +175,7 @@ final class MQTTSink: SinkConnector {
 
     /// Spaces messages evenly. A late wake-up is made up for, up to two milliseconds.
     private func takeRateToken() -> Bool {
-        guard let rate = bridge.messagesPerSecond else { return true }
+        guard let rate = destination.messagesPerSecond else { return true }
         let now = Deadline.now
         guard nextSend <= now else { return false }
         nextSend = max(nextSend, now + .milliseconds(-2)) + .nanoseconds(1_000_000_000 / rate)

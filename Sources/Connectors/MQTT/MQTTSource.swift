@@ -21,6 +21,8 @@ final class MQTTSource: SourceConnector {
 
     var descriptor: Int32? { session.socket?.descriptor }
 
+    var bridge: BridgeState? { session.state }
+
     func maintain() throws(ConnectorFailure) { try session.maintain() }
     func close() { session.close() }
 
@@ -30,14 +32,18 @@ final class MQTTSource: SourceConnector {
         let (messages, dropped) = socket.input.takeMessages()
         var batch = session.takeLosses()
         batch.dropped += dropped
-        for var message in messages {
+        for case (_, var message, let fault) in messages {
             // The session may still have the subscriptions of an earlier definition.
-            guard topics.contains(message.topic) else {
+            guard fault != nil || topics.contains(message.topic) else {
                 batch.filtered += 1
                 continue
             }
-            message.topic = topics.translate(message.topic)
-            batch.add(message, if: condition, as: shape)
+            message.topic = topics.mapping(for: message.topic).translate(message.topic)
+            if let fault {
+                batch.rejected.append((message, fault))
+            } else {
+                batch.add(message, if: condition, as: shape)
+            }
         }
         return batch
     }

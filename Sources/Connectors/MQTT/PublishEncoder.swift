@@ -4,7 +4,7 @@ import Sinks
 
 /// Encodes a bridge's messages within the limits of its definition and of one CONNACK.
 struct PublishEncoder {
-    let qos: QoS
+    private let qos: QoS
     private let bridge: MQTTDestination
     private let version: ProtocolVersion
     private let mayRetain: Bool
@@ -19,12 +19,14 @@ struct PublishEncoder {
     }
 
     /// Whether the broker can refuse a message without closing the connection.
-    var mayBeRefused: Bool { version == .v5 && qos != .atMostOnce }
+    var mayBeRefused: Bool { version == .v5 }
 
+    /// Returns the QoS with which the message was written.
     func encode(_ original: SinkMessage, packetID: UInt16, into writer: inout ByteWriter)
-        throws(TemplateError)
+        throws(TemplateError) -> QoS
     {
         let message = try bridge.outgoing(original)
+        let qos = min(qos, message.qos)
         let fields = PublishFields(
             version: version, qos: qos, dup: false, retain: message.retain && mayRetain,
             packetID: packetID, topicAlias: 0, messageExpiry: message.expiry)
@@ -40,5 +42,6 @@ struct PublishEncoder {
         PublishEncoding.encode(
             fields, topic: message.topic, forwarded: message.properties, subscriptionIDs: [],
             payload: message.payload, into: &writer)
+        return qos
     }
 }

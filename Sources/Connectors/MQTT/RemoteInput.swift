@@ -15,6 +15,9 @@ struct RemoteInput {
     /// The limit on a packet other than PUBLISH.
     private static let responseBytesMax = 1 << 20
 
+    /// `fault` is set if the packet was invalid. The message then has no properties.
+    typealias Received = (packetID: UInt16, message: SinkMessage, fault: String?)
+
     let version: ProtocolVersion
     var dropsWhenFull = false
     var pingsPending = 0
@@ -22,7 +25,7 @@ struct RemoteInput {
     private(set) var disconnect: ReasonCode?
     var suback: SubackPacket?
     private var acknowledgements: [(packetID: UInt16, code: ReasonCode)] = []
-    private var messages: [(packetID: UInt16, message: SinkMessage)] = []
+    private var messages: [Received] = []
     private var messageBytes = 0
     /// One packet does not count against `bytesMax`, or it could never be received.
     private var largestBytes = 0
@@ -40,10 +43,10 @@ struct RemoteInput {
         return acknowledgements
     }
 
-    mutating func takeMessages() -> (messages: [SinkMessage], dropped: Int) {
+    mutating func takeMessages() -> (messages: [Received], dropped: Int) {
         defer { (messages, messageBytes, largestBytes, dropped) = ([], 0, 0, 0) }
         for entry in messages where entry.packetID != 0 { taken.append(entry.packetID) }
-        return (messages.map(\.message), dropped)
+        return (messages, dropped)
     }
 
     mutating func takeUnacknowledged() -> [UInt16] {
@@ -97,18 +100,54 @@ struct RemoteInput {
             connack = ConnackPacket(sessionPresent: false, reasonCode: .unsupportedProtocolVersion)
             return
         }
-        switch try Packet.decode(header, bytes, options) {
+        let decoded: Packet
+        do { decoded = try Packet.decode(header, bytes, options) } catch {
+            guard header.type == .publish, let (id, message) = try? salvage(header, bytes) else {
+                throw error
+            }
+            return hold(
+                (id, message, "the packet is invalid: \(error.what)"), size: header.totalSize)
+        }
+        switch decoded {
         case .connack(let packet): connack = connack ?? packet
         case .suback(let packet): suback = packet
         case .pingresp: pingsPending = max(pingsPending - 1, 0)
         case .disconnect(let packet): disconnect = packet.reasonCode
         case .publish(let packet):
-            if packet.qos == .atMostOnce, isFull, dropsWhenFull { return dropped += 1 }
-            messages.append((packet.packetID, Self.message(packet, bytes, time: time)))
-            messageBytes += header.totalSize + Self.overheadBytes
-            largestBytes = max(largestBytes, header.totalSize)
+            hold(
+                (packet.packetID, Self.message(packet, bytes, time: time), nil),
+                size: header.totalSize)
         case .acknowledgement, .unsuback, .auth, .connect, .subscribe, .unsubscribe, .pingreq: break
         }
+    }
+
+    private mutating func hold(_ received: Received, size: Int) {
+        if received.packetID == 0, isFull, dropsWhenFull { return dropped += 1 }
+        messages.append(received)
+        messageBytes += size + Self.overheadBytes
+        largestBytes = max(largestBytes, size)
+    }
+
+    /// Reads an invalid PUBLISH by its lengths alone. The broker would repeat it until it is
+    /// acknowledged.
+    private func salvage(_ header: FixedHeader, _ bytes: RawSpan) throws(ByteShortage) -> (
+        packetID: UInt16, message: SinkMessage
+    ) {
+        let flags = bytes.unsafeLoad(
+            fromByteOffset: header.body.end - header.totalSize, as: UInt8.self)
+        var reader = ByteReader(offset: Int(header.body.offset), end: header.body.end)
+        let topic = bytes.array(try reader.takeLengthPrefixed16(bytes))
+        let packetID = flags & 6 == 0 ? 0 : try reader.readUInt16(bytes)
+        var propertyBytes = 0
+        for shift in version == .v5 ? [0, 7, 14, 21] : [] {
+            let byte = try reader.readUInt8(bytes)
+            propertyBytes |= Int(byte & 127) << shift
+            if byte < 128 { break }
+        }
+        let payload = bytes.extracting(min(reader.offset + propertyBytes, reader.end)..<reader.end)
+        var message = SinkMessage(topic: topic, payload: payload.array)
+        (message.qos, message.retain) = (packetID == 0 ? .atMostOnce : .atLeastOnce, flags & 1 != 0)
+        return (packetID, message)
     }
 
     /// Accepts any reason code, because mosquitto sends 0x95, which PUBACK does not allow.

@@ -3,8 +3,8 @@ import EventLoops
 import MQTT
 import Sinks
 
-/// A bridge's session at the remote broker, over one connection at a time. It is persistent if
-/// the bridge subscribes. Confined to the connector's thread.
+/// A bridge's session at the remote broker, over one connection at a time. By default, it is
+/// persistent if the bridge subscribes. Confined to the connector's thread.
 final class RemoteSession {
     /// One way to write CONNECT.
     private typealias Dialect = (version: ProtocolVersion, hasBridgeFlag: Bool)
@@ -12,10 +12,17 @@ final class RemoteSession {
     private static let receiveMaximum: UInt16 = 1_024
     /// AWS IoT accepts no more.
     private static let filtersPerSubscribe = 8
+    private static let subscribeRetry = Duration.seconds(10)
+    /// Above the packet IDs of a batch, and below those of SUBSCRIBE.
+    private static let statePacketID: UInt16 = 0xF000
 
     let remote: RemoteBroker
     private let clientID: String
-    private let filters: [[UInt8]]
+    private let filters: [BridgedTopics.Mapping]
+    /// The filters that the broker has refused, and when to ask for them again.
+    private var refused: (filters: [BridgedTopics.Mapping], retryAt: Instant) = ([], .zero)
+    private let stateTopic: [UInt8]?
+    private(set) var state = BridgeState()
     /// In the order in which they are tried.
     private var dialects: [Dialect] = []
     private let context: ConnectorContext
@@ -27,13 +34,18 @@ final class RemoteSession {
     private var losses = SourceBatch()
 
     init(
-        _ remote: RemoteBroker, clientID: String, filters: [[UInt8]], needsNoLocal: Bool,
+        _ remote: RemoteBroker, clientID: String, filters: [BridgedTopics.Mapping],
+        needsNoLocal: Bool,
         _ context: ConnectorContext
     ) throws(ConnectorFailure) {
         self.remote = remote
         self.clientID = clientID
         self.filters = filters
         self.context = context
+        stateTopic =
+            context.partition == 0 ? remote.remoteStateTopic?.topic(clientID: clientID) : nil
+        state.topic = context.partition == 0 ? remote.stateTopic?.topic(clientID: clientID) : nil
+        state.isPersistent = !(remote.cleanSession ?? filters.isEmpty)
         if remote.mayUseVersion5 { dialects.append((.v5, false)) }
         if remote.version != .v5 {
             if remote.triesBridgeFlag, !filters.isEmpty { dialects.append((.v311, true)) }
@@ -52,22 +64,36 @@ final class RemoteSession {
         if let socket { return socket }
         let socket = try deadline.connect(to: remote.address.host, connect)
         self.socket = socket
-        if hasSubscribed, socket.input.connack?.sessionPresent == false {
+        if hasSubscribed, state.isPersistent, socket.input.connack?.sessionPresent == false {
             losses.warning =
                 "\(remote.address) has lost the bridge's session, and the messages queued in it"
         }
-        do {
-            try subscribe(socket)
-        } catch {
-            close()
-            throw error
-        }
+        state.connections += 1
+        if socket.input.connack?.sessionPresent == false { state.newSessions += 1 }
+        try subscribe(to: filters, socket)
+        announce(over: socket)
+        state.isConnected = true
         return socket
+    }
+
+    private func announce(over socket: RemoteSocket) {
+        guard let stateTopic else { return }
+        let fields = PublishFields(
+            version: socket.input.version, qos: .atLeastOnce, dup: false, retain: true,
+            packetID: Self.statePacketID, topicAlias: 0, messageExpiry: nil)
+        socket.write {
+            PublishEncoding.encode(
+                fields, topic: stateTopic, forwarded: [], subscriptionIDs: [],
+                payload: Array("1".utf8), into: &$0)
+        }
     }
 
     /// Reads what has arrived, and pings a broker that has been silent.
     func maintain(waiting: Duration = .zero) throws(ConnectorFailure) {
         let socket = try open()
+        if !refused.filters.isEmpty, Deadline.now >= refused.retryAt {
+            try subscribe(to: refused.filters, socket)
+        }
         let granted = socket.input.connack?.properties.serverKeepAlive ?? 0
         let keepAlive = granted > 0 ? .seconds(granted) : remote.keepAlive
         let quietSince = min(max(socket.lastInput, lastPing), socket.lastOutput)
@@ -90,10 +116,11 @@ final class RemoteSession {
 
     func close() {
         if let (unread, dropped) = socket?.input.takeMessages() {
-            losses.dropped += dropped + unread.count { $0.qos == .atMostOnce }
+            losses.dropped += dropped + unread.count { $0.message.qos == .atMostOnce }
         }
-        socket?.close()
-        socket = nil
+        // Without DISCONNECT, the will reports that the bridge is down.
+        socket?.close(disconnects: stateTopic == nil)
+        (socket, state.isConnected, state.refusal) = (nil, false, nil)
     }
 
     /// A batch without messages that reports what was lost since the last call.
@@ -117,7 +144,9 @@ final class RemoteSession {
                 if dialect.hasBridgeFlag, index + 1 < dialects.count { continue }
                 throw ConnectorFailure(
                     .temporary,
-                    "\(error) before CONNACK; if that persists, check mqtt.tls and version")
+                    "\(error) before CONNACK; if that persists, "
+                        + "check mqtt.tls, version, bridgeFlag "
+                        + "and remoteStateTopic")
             }
             if code == .success { return socket }
             socket.close()
@@ -133,37 +162,51 @@ final class RemoteSession {
         -> ReasonCode
     {
         var packet = ConnectPacket(
-            version: dialect.version, cleanStart: filters.isEmpty,
+            version: dialect.version, cleanStart: !state.isPersistent,
             keepAlive: UInt16(clamping: remote.keepAlive.components.seconds),
             clientID: Array(clientID.utf8))
         packet.isBridge = dialect.hasBridgeFlag
         packet.username = remote.user.map { Array($0.utf8) }
         packet.password = try password()
         packet.properties.receiveMaximum = Self.receiveMaximum
-        packet.properties.sessionExpiryInterval = filters.isEmpty ? 0 : .max
+        packet.properties.sessionExpiryInterval = state.isPersistent ? .max : 0
+        packet.will = stateTopic.map {
+            WillMessage(topic: $0, payload: Array("0".utf8), qos: .atLeastOnce, retain: true)
+        }
         try socket.wait(deadline) { socket.isConnected }
         socket.write(packet.encode)
         try socket.wait(deadline) { socket.input.connack != nil }
         return socket.input.connack?.reasonCode ?? .unspecifiedError
     }
 
-    private func subscribe(_ socket: RemoteSocket) throws(ConnectorFailure) {
-        let options = SubscriptionOptions(
-            maximumQoS: .atLeastOnce, noLocal: true, retainAsPublished: true,
-            retainHandling: .sendIfNew)
-        for start in stride(from: 0, to: filters.count, by: Self.filtersPerSubscribe) {
-            let part = filters[start...].prefix(Self.filtersPerSubscribe)
+    private func subscribe(to wanted: [BridgedTopics.Mapping], _ socket: RemoteSocket)
+        throws(ConnectorFailure)
+    {
+        (refused, state.refusal) = (([], Deadline.now + Self.subscribeRetry), nil)
+        for start in stride(from: 0, to: wanted.count, by: Self.filtersPerSubscribe) {
+            let part = wanted[start...].prefix(Self.filtersPerSubscribe)
             let request = SubscribeRequest(
                 packetID: .max - UInt16(start),
-                entries: part.map { .init(filter: $0, options: options) })
+                entries: part.map {
+                    let options = SubscriptionOptions(
+                        maximumQoS: $0.qos ?? .atLeastOnce, noLocal: true, retainAsPublished: true,
+                        retainHandling: .sendIfNew)
+                    return .init(filter: $0.filter, options: options)
+                })
             socket.input.suback = nil
             socket.write { request.encode(socket.input.version, into: &$0) }
-            // A resumed session's backlog comes before SUBACK, and may exceed what can be held.
-            try socket.wait(deadline) { socket.input.suback != nil || socket.input.isFull }
-            for (filter, code) in zip(part, socket.input.suback?.reasonCodes ?? [])
+            do {
+                // A resumed session's backlog comes before SUBACK, and may exceed what can be held.
+                try socket.wait(deadline) { socket.input.suback != nil || socket.input.isFull }
+            } catch {
+                close()
+                throw error
+            }
+            for (mapping, code) in zip(part, socket.input.suback?.reasonCodes ?? [])
             where code.isFailure {
-                throw refusal(
-                    "the subscription to \(String(decoding: filter, as: UTF8.self))", code)
+                refused.filters.append(mapping)
+                state.refusal = refusal(
+                    "the subscription to \(String(decoding: mapping.filter, as: UTF8.self))", code)
             }
             hasSubscribed = true
         }

@@ -92,10 +92,10 @@ final class RemoteSocket: LoopHandler {
         write(PingEncoding.pingreq)
     }
 
-    func close() {
+    func close(disconnects: Bool = true) {
         guard !isShutDown else { return }
         isShutDown = true
-        if input.connack?.reasonCode == .success, failure == nil {
+        if disconnects, input.connack?.reasonCode == .success, failure == nil {
             let packet = DisconnectPacket(reasonCode: .normalDisconnection)
             write { _ = packet.encode(input.version, limit: .max, into: &$0) }
         }

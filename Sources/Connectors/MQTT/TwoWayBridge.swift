@@ -13,6 +13,8 @@ final class TwoWayBridge: SinkConnector, SourceConnector {
 
     var descriptor: Int32? { source.descriptor }
 
+    var bridge: BridgeState? { source.bridge }
+
     func maintain() throws(ConnectorFailure) { try sink.maintain() }
     func close() { sink.close() }
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult { sink.send(batch) }

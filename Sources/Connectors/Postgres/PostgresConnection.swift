@@ -16,6 +16,7 @@ final class PostgresConnection {
     /// beyond a limit, and an exception that a trigger raised.
     private static let messageStates = ["21", "22", "23", "44", "54", "P0"]
     private static let configurationStates = ["0A", "28", "3D", "3F", "42"]
+    private static let timeoutState = "57014"
     /// libpq gives no SQLSTATE for a failed login.
     private static let loginProblems = [
         "password", "authentication", "pg_hba", "does not exist", "permission", "certificate",
@@ -90,7 +91,8 @@ final class PostgresConnection {
                 try awaitResult()
             } catch {
                 // A server that shuts down says why before it closes the connection.
-                throw ConnectorFailure(.temporary, (refusal?.failure ?? error).reason)
+                throw ConnectorFailure(
+                    .temporary, (refusal?.failure ?? error).reason, suspect: error.suspect)
             }
             // Null separates the commands.
             guard let result = call.getResult(handle) else { continue }
@@ -161,6 +163,7 @@ final class PostgresConnection {
         let group = String(state.prefix(2))
         if Self.messageStates.contains(group) { return ConnectorFailure(.message, reason) }
         return ConnectorFailure(
-            Self.configurationStates.contains(group) ? .configuration : .temporary, reason)
+            Self.configurationStates.contains(group) ? .configuration : .temporary, reason,
+            suspect: state == Self.timeoutState ? .size : .content)
     }
 }

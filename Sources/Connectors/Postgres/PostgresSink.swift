@@ -2,11 +2,12 @@ import Base
 import CPostgres
 import Sinks
 
-/// Writes each batch in one transaction, with two round trips:
+/// Writes each batch in one transaction, with three round trips:
 ///
 /// ```
 ///  BEGIN, lock and read the progress row, prepare the statement
-///  the statement for each message or group, update the progress row, COMMIT
+///  the statement for each message or group, update the progress row
+///  COMMIT, which a batch that has timed out therefore never gets
 /// ```
 /// Nothing outlives the transaction, so a connection pool or a changed table does no harm. If the
 /// server refuses a row, the rows before it are committed without it.
@@ -110,14 +111,16 @@ final class PostgresSink: SinkConnector {
         var (offsets, rows) = ([Int](), [[[UInt8]?]]())
         var (handled, bytes, progress) = (0, 0, stored)
         for message in batch {
-            guard bytes < Self.transactionBytesMax else { break }
+            guard bytes < Self.transactionBytesMax, rows.count < Self.rowLimits.upperBound else {
+                break
+            }
             defer { handled += 1 }
             do {
-                let row = try row(for: message, formats: formats)
+                let own = try self.rows(for: message, formats: formats)
                 guard !progress.includes(message.id) else { continue }
-                rows.append(row)
-                offsets.append(handled)
-                bytes += row.reduce(0) { $0 + ($1?.count ?? 0) }
+                rows += own
+                offsets += repeatElement(handled, count: own.count)
+                bytes += own.joined().reduce(0) { $0 + ($1?.count ?? 0) }
                 progress.add(message.id)
             } catch {
                 rejections.append(.init(offset: handled, reason: error.reason))
@@ -129,8 +132,7 @@ final class PostgresSink: SinkConnector {
                 "UPDATE \(table) SET sequence = $2, milliseconds = $3 WHERE queue = $1",
                 [queue, "\(progress.sequence)", "\(progress.milliseconds)"])
         }
-        connection.queue("COMMIT")
-        guard let refusal = try connection.finish() else {
+        guard let refusal = try commit(connection) else {
             rowsMax = min(rowsMax * 2, Self.rowLimits.upperBound)
             return SendResult(handled: handled, rejections: rejections)
         }
@@ -141,16 +143,29 @@ final class PostgresSink: SinkConnector {
             return try write(batch, to: connection)
         }
         // A deferred constraint fails at COMMIT, and the caller then finds the row by halving.
-        guard refusal.failure.kind == .message, refusal.command < offsets.count, !isRetry else {
+        guard refusal.failure.kind != .temporary, refusal.command < offsets.count, !isRetry else {
             throw refusal.failure
         }
         let offset = offsets[refusal.command]
         rowsMax = max(offset, Self.rowLimits.lowerBound)
         let before = try write(batch.prefix(offset), to: connection, isRetry: true)
         guard before.handled == offset else { return before }
+        // Row security or the syntax of a type give the same errors as a missing privilege.
+        let evidence: SendResult.Evidence = refusal.failure.kind == .message ? .refused : .doubtful
         return SendResult(
             handled: offset + 1,
-            rejections: before.rejections + [.init(offset: offset, reason: refusal.failure.reason)])
+            rejections: before.rejections + [
+                .init(offset: offset, reason: refusal.failure.reason, evidence)
+            ])
+    }
+
+    /// Runs the queued commands, and commits if none was refused.
+    private func commit(_ connection: PostgresConnection) throws(ConnectorFailure)
+        -> PostgresConnection.Refusal?
+    {
+        if let refusal = try connection.finish() { return refusal }
+        connection.queue("COMMIT")
+        return try connection.finish().map { .init(command: .max, failure: $0.failure) }
     }
 
     /// Queues the statements for some rows. Returns false if there is one for each row.
@@ -200,8 +215,8 @@ final class PostgresSink: SinkConnector {
         }
         if let failure = refusal?.failure {
             // No message has been sent, so none is at fault.
-            throw failure.kind == .message
-                ? ConnectorFailure(.configuration, failure.reason) : failure
+            throw ConnectorFailure(
+                failure.kind == .message ? .configuration : failure.kind, failure.reason)
         }
         guard formats.count == destination.statement.parameterCount else {
             throw ConnectorFailure(
@@ -219,14 +234,17 @@ final class PostgresSink: SinkConnector {
     }
 
     /// libpq would cut a text parameter at its first zero byte.
-    private func row(for message: SinkMessage, formats: [Int32]) throws(TemplateError) -> [[UInt8]?]
+    private func rows(for message: SinkMessage, formats: [Int32]) throws(TemplateError)
+        -> [[[UInt8]?]]
     {
-        let row = try destination.statement.values(for: message)
-        for index in row.indices
-        where formats[index] == 0 && row[index]?.withUnsafeBytes(\.isText) == false {
-            throw TemplateError(
-                "parameter $\(index + 1) is not text; binary data needs a bytea column")
+        let rows = try destination.statement.values(for: message)
+        for row in rows {
+            for index in row.indices
+            where formats[index] == 0 && row[index]?.withUnsafeBytes(\.isText) == false {
+                throw TemplateError(
+                    "parameter $\(index + 1) is not text; binary data needs a bytea column")
+            }
         }
-        return row
+        return rows
     }
 }

@@ -18,7 +18,8 @@ struct ConnectorAssignment: Sendable {
             for other in configuration.connectors.map(\.record)
             where other.role == .sink && other.tenant == source.tenant {
                 guard let sink = try? ConnectorDefinition(other).sink else { continue }
-                if source.returnsMessages(of: sink) { paired.append(LoopGuard(other)) }
+                guard source.returnsMessages(of: sink) else { continue }
+                paired.append(LoopGuard(other, allowsReplies: source.publish.keepsPayload))
             }
         }
         (record, revision) = (stored.record, stored.revision)

@@ -36,6 +36,16 @@ package enum ConnectorDefinition: Sendable {
         }
     }
 
+    /// Where the connector connects to.
+    var addresses: [RemoteAddress] { sink?.destination.addresses ?? source?.origin.addresses ?? [] }
+
+    var resendsRetained: Bool {
+        if case .mqtt(let bridge)? = sink?.destination { bridge.resendsRetained } else { false }
+    }
+
+    /// What the operator should know about a valid definition.
+    package var warning: String? { sink?.destination.warning }
+
     /// A new record with this definition.
     package func record(number: UInt64) -> StoredConnector {
         switch self {
@@ -79,6 +89,9 @@ package enum ConnectorDefinition: Sendable {
 }
 
 extension QueueLimits {
+    /// For an operator's change to the dead letters. The next letter restores their own limits.
+    static var unbounded: QueueLimits { QueueLimits(bytes: 0, .refuse) }
+
     /// The limits of a sink's queue. 0 bytes means that only the node's budget applies.
     init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
         // No queue gets this long. With 0, `QUEUE_NEARLY_FULL` would be reported only once.

@@ -9,7 +9,7 @@ import Base
 /// | an owner that is drained or leaving | the same, and that owner's time to stop |
 /// | an owner that ranks lower or cannot run the connector | one step more, if this node can |
 package struct OwnerElection {
-    /// The node that is attached, and whether it has the connector's library and secrets.
+    /// The node that is attached, and whether it can run the connector and reach its destination.
     package typealias Owner = (node: NodeID, isAble: Bool)
 
     private let queue: [UInt8]

@@ -4,7 +4,7 @@ import Base
 ///
 /// ```
 ///   state u8 | revision u64 | last error at u64 | last confirmed at u64 | 7 counts, u64 each
-///   | last error s16
+///   | last error s16 | 1 u8, only if the owner is cut off
 /// ```
 package struct PartitionReport: Equatable, Sendable {
     /// Ordered from good to bad. The raw values are exchanged.
@@ -24,6 +24,8 @@ package struct PartitionReport: Equatable, Sendable {
     package var lastConfirmedAt = WallTime.zero
     /// Since the owner's process started.
     package var counts = SinkCounts()
+    /// Whether the owner cannot connect to the other system. From `ClusterVersion.budgets` on.
+    var isCutOff = false
 
     package init() {}
 
@@ -37,6 +39,7 @@ package struct PartitionReport: Equatable, Sendable {
             writer.append(bigEndian: number)
         }
         writer.append(lengthPrefixed16: Array(lastError.utf8.prefix(0xFFFF)))
+        if isCutOff { writer.append(1) }
         return writer.array
     }
 
@@ -53,5 +56,6 @@ package struct PartitionReport: Equatable, Sendable {
         }
         counts = SinkCounts(numbers: numbers)
         lastError = bytes.string(try reader.takeLengthPrefixed16(bytes))
+        isCutOff = (try? reader.readUInt8(bytes)) == 1
     }
 }

@@ -11,7 +11,7 @@ package enum SinkLimits {
     /// The default size of a sink that drops its oldest messages, and that of the dead letters.
     static let droppingQueueBytes = 1 << 30
     static let deadLetterBytes = 64 << 20
-    /// How much a dead letter keeps of a message from another system.
+    /// A letter from another system is shortened to this size if it exceeds a quarter of all room.
     static let inboundLetterBytes = 64 << 10
     /// The messages and bytes of one insert, and those that a source has in flight.
     static let writeMessages = 512
@@ -20,6 +20,8 @@ package enum SinkLimits {
     static let retainedPage = 64
     /// A message that has passed this many sinks is in a loop.
     static let hopsMax = 8
+    /// So is one that has passed this many together with the requests that it answers.
+    static let viaEntriesMax = 32
 
     static let retryDelayMin = Duration.milliseconds(250)
     static let retryDelayMax = Duration.seconds(30)
@@ -33,6 +35,10 @@ package enum SinkLimits {
     package static let takeoverStep = Duration.seconds(2)
     /// How long a partition that is told to stop may wait for its destination's confirmation.
     package static let stopTime = Duration.seconds(4)
+    /// How long a probe waits for a connection, and the pause between two probes.
+    static let probeTime = Duration.seconds(2)
+    /// How long a node leaves a partition to others after it could not reach the destination.
+    package static let cutOffTime = Duration.seconds(600)
     /// An owner stops if the queue's range has not confirmed it for this long.
     static let unconfirmedOwnerTime = Duration.seconds(10)
     /// After this long without entries, a reader checks whether the leader has lost its credit.

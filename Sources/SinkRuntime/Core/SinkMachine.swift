@@ -9,8 +9,10 @@ import Sinks
 ///              │                 └──> letters ──deadLetter──────> │
 ///              └──expire────────────────────────────────────────> │
 /// ```
-/// Every batch starts at the oldest waiting message, so first copies keep their order. Nothing is
-/// sent while a dead letter is not stored. Owned by one thread, and bounded by what it is given.
+/// Every batch starts at the oldest waiting message, so first copies keep their order.
+/// `BatchSize` and `RefusalRun` decide what a failure means.
+/// Nothing is sent while a dead letter is not stored. Owned by one thread, and bounded by what it
+/// is given.
 package struct SinkMachine {
     /// What the caller does next.
     package enum Action {
@@ -31,7 +33,6 @@ package struct SinkMachine {
         let addedAt: Instant
     }
 
-    private let messagesMax: Int
     private let bytesMax: Int
     private let delay: Duration
     private let condition: Condition?
@@ -43,29 +44,30 @@ package struct SinkMachine {
     private var waitingBytes = 0
     private var letters: [(letter: SinkMessage, receipt: QueueReceipt)] = []
     private var finished: [QueueReceipt] = []
-    /// The size of the next batch, which halves when the destination refuses a message.
-    private var limit: Int
-    /// One of this many oldest messages was refused. `limit` does not grow until they are done.
-    private var suspects = 0
+    private var size: BatchSize
+    private var refusals: RefusalRun<(message: SinkMessage, note: Note)>
+    private var sentAt = Instant.zero
     private var nextExpiryScan = WallTime.distantFuture
     private var counts = SinkCounts()
     package private(set) var backoff: Backoff
 
     /// `loopGuard` is set if messages can return from the destination.
     package init(_ sink: SinkDefinition, loopGuard: LoopGuard? = nil, seed: UInt64) {
-        (messagesMax, bytesMax, delay) = (sink.batch.messages, sink.batch.bytes, sink.batch.delay)
+        refusals = RefusalRun(blockAfter: sink.blockAfter)
+        (bytesMax, delay) = (sink.batch.bytes, sink.batch.delay)
         (condition, self.loopGuard) = (sink.condition, loopGuard)
-        (limit, backoff) = (sink.batch.messages, Backoff(seed: seed))
+        (size, backoff) = (BatchSize(most: sink.batch.messages), Backoff(seed: seed))
     }
 
     /// The machine of a source.
     init(seed: UInt64) {
-        (messagesMax, bytesMax, delay) = (SinkLimits.writeMessages, SinkLimits.writeBytes, .zero)
+        refusals = RefusalRun(blockAfter: 0)
+        (bytesMax, delay) = (SinkLimits.writeBytes, .zero)
         (condition, loopGuard) = (nil, nil)
-        (limit, backoff) = (SinkLimits.writeMessages, Backoff(seed: seed))
+        (size, backoff) = (BatchSize(most: SinkLimits.writeMessages), Backoff(seed: seed))
     }
 
-    package var isEmpty: Bool { head == waiting.count && letters.isEmpty }
+    package var isEmpty: Bool { head == waiting.count && letters.isEmpty && refusals.held.isEmpty }
 
     // MARK: Input
 
@@ -112,7 +114,15 @@ package struct SinkMachine {
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(SinkLimits.writeMessages).map(\.letter))
         }
-        let due = notes[head].addedAt + delay
+        if let first = refusals.held.first {
+            if refusals.isRetrying { return .send([first.entry.message]) }
+            guard head < waiting.count, refusals.takeAttempt() else {
+                backoff.fail(refusals.endRound(), now: now)
+                return .wait(until: backoff.retryAt)
+            }
+        }
+        sentAt = now
+        let (limit, due) = (size.limit, refusals.held.isEmpty ? notes[head].addedAt + delay : now)
         guard now >= due || isFull || waiting.count - head >= limit || waitingBytes >= bytesMax
         else { return .wait(until: due) }
         var (end, bytes) = (head + 1, notes[head].receipt.byteCount)
@@ -126,26 +136,52 @@ package struct SinkMachine {
 
     /// Handles the result of a batch of `count` messages.
     package mutating func sent(_ count: Int, _ result: SendResult, now: Instant) {
+        var result = result
+        if count == 1, result.handled == 0, let failure = result.failure, failure.kind == .message {
+            result = SendResult(
+                handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
+        }
+        let stall = ConnectorFailure(.temporary, "nothing was confirmed")
+        if refusals.isRetrying {
+            if let rejection = result.rejections.first {
+                return refusals.beginRound(rejection.reason)
+            }
+            guard result.handled > 0 else { return backoff.fail(result.failure ?? stall, now: now) }
+            restoreHeld()
+        }
         let handled = min(max(result.handled, 0), count)
         remove(handled, rejecting: result.rejections)
-        let rest = count - handled
-        if handled > 0 { backoff.succeed() }
-        let stall = handled == 0 ? ConnectorFailure(.temporary, "nothing was confirmed") : nil
-        guard rest > 0, let failure = result.failure ?? stall else {
-            if suspects == 0 { limit = min(limit * 2, messagesMax) }
-            return
+        if handled > 0, refusals.held.isEmpty { backoff.succeed() }
+        if handled < count, let failure = result.failure ?? (handled == 0 ? stall : nil) {
+            fail(count - handled, failure, now: now)
+        } else if !refusals.isOngoing {
+            size.recordSuccess(of: count, after: now - sentAt)
         }
-        guard failure.kind == .message else {
-            counts.retried += rest
-            return backoff.fail(failure, now: now)
+    }
+
+    private mutating func fail(_ count: Int, _ cause: ConnectorFailure, now: Instant) {
+        let isSmaller = size.recordFailure(cause, of: count, after: now - sentAt)
+        guard cause.kind != .message else { return }
+        counts.retried += count
+        var failure = cause
+        if cause.suspect == .content, count == 1, size.failuresInRow > 1 {
+            let topic = String(decoding: waiting[head].topic.prefix(100), as: UTF8.self)
+            failure.reason +=
+                " (for message \(waiting[head].id) on \(topic) alone; `sinks skip` sets it aside)"
         }
-        backoff.succeed()
-        if count == 1 {
-            remove(1, rejecting: [.init(offset: 0, reason: failure.reason)])
-            suspects = 0
-        } else {
-            (limit, suspects) = (max(rest / 2, 1), rest)
-        }
+        // A retry that changes something need not wait longer.
+        if isSmaller, cause.suspect != nil { backoff.retryNow() }
+        backoff.fail(failure, now: now)
+        // After a pause, a success may only mean that the destination has recovered.
+        if !refusals.held.isEmpty { _ = refusals.endRound() }
+    }
+
+    private mutating func restoreHeld() {
+        let held = refusals.end().map(\.entry)
+        waiting.insert(contentsOf: held.map(\.message), at: head)
+        notes.insert(contentsOf: held.map(\.note), at: head)
+        waitingBytes += held.reduce(0) { $0 + $1.note.receipt.byteCount }
+        nextExpiryScan = .zero
     }
 
     /// Handles the result of `deadLetter`. `failure` says why not all letters are stored.
@@ -154,7 +190,11 @@ package struct SinkMachine {
             finished.append(letters.remove(at: index).receipt)
             counts.deadLettered += 1
         }
-        if let failure { backoff.fail(failure, now: now) } else { backoff.succeed() }
+        if let failure {
+            backoff.fail(failure, now: now)
+        } else if refusals.held.isEmpty {
+            backoff.succeed()
+        }
     }
 
     // MARK: Output
@@ -172,24 +212,41 @@ package struct SinkMachine {
             waitingBytes -= note.receipt.byteCount
             while let stale = rejections.first, stale.offset < offset { rejections.removeFirst() }
             guard let rejection = rejections.first, rejection.offset == offset else {
+                if refusals.isOngoing {
+                    for (entry, reason) in refusals.end() { setAside(entry, reason) }
+                }
                 counts.delivered += 1
                 finished.append(note.receipt)
                 continue
             }
-            var message = waiting[head + offset]
-            message.properties.removeSubrange(note.propertyBytes...)
-            letters.append((message.asDeadLetter(reason: rejection.reason), note.receipt))
-            counts.lastRejection = rejection.reason
+            let entry = (waiting[head + offset], note)
+            if !refusals.hold(entry, rejection) { setAside(entry, rejection.reason) }
         }
         head += count
-        suspects = max(suspects - count, 0)
+        size.recordDone(count)
         guard head * 2 >= waiting.count else { return }
         (waiting, notes, head) = (Array(waiting[head...]), Array(notes[head...]), 0)
+    }
+
+    private mutating func setAside(_ entry: (message: SinkMessage, note: Note), _ reason: String) {
+        var message = entry.message
+        message.properties.removeSubrange(entry.note.propertyBytes...)
+        letters.append((message.asDeadLetter(reason: reason), entry.note.receipt))
+        counts.lastRejection = reason
     }
 
     /// Drops the expired messages, and sets the remaining seconds of the others.
     private mutating func expire(at now: WallTime) {
         nextExpiryScan = .distantFuture
+        for note in refusals.held.map(\.entry.note) {
+            if note.expiresAt > now {
+                nextExpiryScan = min(nextExpiryScan, note.expiresAt)
+            } else {
+                counts.expired += 1
+                finished.append(note.receipt)
+            }
+        }
+        refusals.remove { $0.note.expiresAt <= now }
         var kept = head
         for index in head..<waiting.count {
             let note = notes[index]

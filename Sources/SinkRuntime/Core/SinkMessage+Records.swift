@@ -5,11 +5,8 @@ import NodeAPI
 import Policy
 import Sinks
 
-/// Conversions to and from the broker's forms of a message. A dead letter is the message without
-/// its expiry, and with its reason as the last user property.
+/// Conversions to and from the broker's forms of a message.
 extension SinkMessage {
-    private static let reasonName = Array("apus-reason".utf8)
-
     /// Returns nil if the bytes are not a message record. `expiry` counts from `id.time`.
     init?(record: RawSpan) {
         guard let view = try? MessageRecordView.decode(record) else { return nil }
@@ -25,6 +22,13 @@ extension SinkMessage {
         (clientID, properties) = (message.publisher, message.properties.encoded)
         (time, expiry) = (WallTime(milliseconds: message.publishedAt), message.expirySeconds)
         (qos, retain) = (message.qos, message.retain)
+    }
+
+    /// Has only the start of the payload.
+    init(_ preview: MessagePreview) {
+        self.init(topic: preview.topic, payload: preview.payload)
+        (clientID, properties) = (Self.shown(publisher: preview.publisher), preview.properties)
+        (time, retain) = (WallTime(milliseconds: preview.publishedAt), preview.retain)
     }
 
     /// A sink's origin becomes `$sink/NAME`.
@@ -59,35 +63,5 @@ extension SinkMessage {
             into: &writer, tenant: tenant.span.bytes, clientID: clientID.span.bytes,
             topic: topic.span.bytes, properties: properties.span.bytes, payload: payload.span.bytes)
         return writer.array
-    }
-
-    func asDeadLetter(reason: String) -> SinkMessage {
-        var letter = self
-        letter.expiry = nil
-        letter.appendUserProperty(
-            name: Self.reasonName, value: Array(ConnectorFailure(.message, reason).reason.utf8))
-        return letter
-    }
-
-    /// Marks a dead letter as received. It is never replayed, and another system chooses its size,
-    /// so a large one is shortened.
-    func asInboundLetter(of record: StoredConnector) -> SinkMessage {
-        var letter = self
-        letter.clientID = record.inboundPublisher
-        guard byteCount > SinkLimits.inboundLetterBytes else { return letter }
-        let reason = letter.removeReason() + " (shortened from \(payload.count) bytes)"
-        letter.payload = Array(payload.prefix(SinkLimits.inboundLetterBytes))
-        letter.properties = []
-        return letter.asDeadLetter(reason: reason)
-    }
-
-    /// Turns a dead letter back into its message, and returns the reason.
-    @discardableResult
-    mutating func removeReason() -> String {
-        guard var decoded = AdminProperties(encoded: properties),
-            let last = decoded.userProperties.popLast(), last.name == Self.reasonName
-        else { return "" }
-        properties = decoded.encoded
-        return String(decoding: last.value, as: UTF8.self)
     }
 }

@@ -26,8 +26,9 @@ final class ConnectorSupervisor {
         let channel = try NodeChannel(environment.gateway)
         (self.record, self.environment) = (record, environment)
         (self.wakeup, self.channel) = (wakeup, channel)
+        let probe = ReachabilityProbe()
         partitions = (0..<record.partitions).map {
-            PartitionOwnership(record, number: $0, channel, environment, supervisor: wakeup)
+            PartitionOwnership(record, number: $0, channel, environment, probe, supervisor: wakeup)
         }
         metrics = SinkMetrics(record, in: environment.gateway.serviceMetrics)
     }
@@ -85,10 +86,22 @@ final class ConnectorSupervisor {
             }
         }
         measure(queues, isPaused: assignment.record.isPaused)
-        guard assignment.record.awaitsRetained, partitions[0].run != nil else { return pause }
-        if replay?.revision != assignment.revision { replay = RetainedReplay(assignment, channel) }
-        try replay?.advance(until: EventLoop.clock + SinkLimits.reviewInterval)
-        return .zero
+        return try replayRetained(assignment) ? .zero : pause
+    }
+
+    /// Returns whether there was anything to do.
+    private func replayRetained(_ assignment: ConnectorAssignment) throws(SinkError) -> Bool {
+        guard let run = partitions[0].run else { return false }
+        let lost = run.lostSession.withLock { $0.take() }
+        guard assignment.record.awaitsRetained || lost != nil || replay != nil else { return false }
+        if replay?.revision != assignment.revision || lost != nil {
+            replay = RetainedReplay(assignment, channel)
+        }
+        if let lost { replay?.includesReceived = lost.isPersistent && lost.connections > 1 }
+        if try replay?.advance(until: EventLoop.clock + SinkLimits.reviewInterval) == true {
+            replay = nil
+        }
+        return true
     }
 
     private func measure(_ queues: [QueueState], isPaused: Bool) {
@@ -102,6 +115,8 @@ final class ConnectorSupervisor {
             values.ageSeconds = max(values.ageSeconds, queue.ageSeconds(at: now))
         }
         values.deadLetters = queues.dropFirst(partitions.count).first?.messages ?? 0
+        values.queues =
+            values.owned + queues.dropFirst(partitions.count).count { $0.summary?.isStored == true }
         let all = partitions.map(\.monitor.report.counts).reduce(SinkCounts(), +)
         values.messages = [all.delivered, all.retried, all.deadLettered, all.filtered, all.dropped]
         metrics.set(values)

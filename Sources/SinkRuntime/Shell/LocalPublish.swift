@@ -65,6 +65,11 @@ struct LocalPublish {
 
     var count: Int { requests.count }
 
+    /// Whether a dead letter's reason says that this cluster has refused the message.
+    static func hasRejected(_ letter: DeadLetter) -> Bool {
+        rejections.values.contains(letter.reason)
+    }
+
     /// Nil until every message has its response.
     mutating func result() -> SendResult? {
         while responded < requests.count {

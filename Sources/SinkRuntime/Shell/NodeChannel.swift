@@ -97,6 +97,15 @@ final class NodeChannel: Sendable {
         return number
     }
 
+    /// Whether the cluster is known to work with an earlier version.
+    func lacks(_ version: ClusterVersion) -> Bool {
+        if case .versions(let versions) = ask(.versions) {
+            versions.active < version
+        } else {
+            false
+        }
+    }
+
     /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
     func beginBatch() {
         mail.withLock { mail in

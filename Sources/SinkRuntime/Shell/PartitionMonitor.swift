@@ -34,6 +34,10 @@ final class PartitionMonitor: Sendable {
         }
     }
 
+    func setCutOff(_ isCutOff: Bool) {
+        if report.isCutOff != isCutOff { change { $0.report.isCutOff = isCutOff } }
+    }
+
     func setRevision(_ revision: UInt64) { change { $0.report.revision = revision } }
 
     /// Records what keeps the partition from working; nil if nothing does.

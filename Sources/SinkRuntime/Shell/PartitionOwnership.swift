@@ -23,11 +23,16 @@ final class PartitionOwnership {
     private var election: OwnerElection
     /// When the queue's range last named this node as the owner.
     private var confirmedAt = Instant.zero
+    private let probe: ReachabilityProbe
+    /// When this node last could not connect as the owner.
+    private var cutOffAt: Instant?
+    private var reportRequest: UInt32?
 
     init(
         _ record: StoredConnector, number: Int, _ channel: NodeChannel,
-        _ environment: SinkEnvironment, supervisor: Wakeup
+        _ environment: SinkEnvironment, _ probe: ReachabilityProbe, supervisor: Wakeup
     ) {
+        self.probe = probe
         queue = SinkQueue(record.queues[number], channel)
         election = OwnerElection(queue: queue.name.clientID, node: channel.address.node)
         monitor = PartitionMonitor(record, partition: number, environment)
@@ -50,6 +55,12 @@ final class PartitionOwnership {
             } else if !isCandidate || run.record.definition != assignment.record.definition {
                 stop(within: SinkLimits.stopTime)
             }
+            let isCutOff =
+                candidates.count > 1 && monitor.report.state == .retrying
+                && probe.reaches(run.definition.addresses) == false
+                && !queue.channel.lacks(.budgets)
+            if isCutOff { cutOffAt = now }
+            monitor.setCutOff(isCutOff)
             collect(detaching: !isCandidate)
         }
         guard let summary else { throw SinkError(.refused(.unavailable)) }
@@ -85,9 +96,18 @@ final class PartitionOwnership {
             connector?.close()
             return connector != nil
         }
-        let owner = summary.owner.map { ($0.node, summary.principal != SinkQueue.unableUser) }
-        guard election.shouldAttach(owner, among: candidates, now: EventLoop.clock, isAble: isAble)
-        else { return }
+        let (now, addresses) = (EventLoop.clock, assignment.definition.addresses)
+        let isCutOff = !addresses.isEmpty && isOwnerCutOff(summary)
+        let owner = summary.owner.map {
+            ($0.node, summary.principal != SinkQueue.unableUser && !isCutOff)
+        }
+        let needsProof = isCutOff || cutOffAt != nil && !addresses.isEmpty
+        let waits = owner?.1 == true && cutOffAt.map { now - $0 < SinkLimits.cutOffTime } == true
+        let isDue = election.shouldAttach(owner, among: candidates, now: now) { [probe] in
+            !waits && (!needsProof || probe.reaches(addresses) == true) && isAble()
+        }
+        guard isDue else { return }
+        cutOffAt = nil
         let own = SinkQueue(queue.name, try NodeChannel(environment.gateway))
         let attachment = try own.attach(
             after: summary, limits: assignment.definition.queueLimits, isAble: isAble())
@@ -95,6 +115,18 @@ final class PartitionOwnership {
         (self.run, confirmedAt) = (run, EventLoop.clock)
         monitor.setOwner(true)
         PartitionThread.start(run, supervisor: supervisor)
+    }
+
+    private func isOwnerCutOff(_ summary: SessionSummary) -> Bool {
+        guard let owner = summary.owner, owner.node != queue.channel.address.node else {
+            return false
+        }
+        // The response to the previous review's request, so that a silent owner delays nothing.
+        let request = queue.channel.send(queue.request(.report), to: owner)
+        guard let earlier = exchange(&reportRequest, with: request) else { return false }
+        return queue.channel.wait(for: earlier, until: .zero).bytes.flatMap {
+            try? PartitionReport($0)
+        }?.isCutOff == true
     }
 
     private func apply(_ assignment: ConnectorAssignment, to run: PartitionRun) throws(SinkError) {

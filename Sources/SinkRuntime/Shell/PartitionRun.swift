@@ -25,6 +25,8 @@ final class PartitionRun: Sendable {
     let monitor: PartitionMonitor
     let environment: SinkEnvironment
     let ended = Latch()
+    /// Set by the thread when the remote broker had no session, and taken by the supervisor.
+    let lostSession = Guarded<BridgeState?>(nil)
     private let state = Guarded(Orders())
 
     init(

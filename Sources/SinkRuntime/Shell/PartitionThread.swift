@@ -63,6 +63,7 @@ struct PartitionThread {
     private mutating func work() throws(SinkError) {
         let wakeup = run.channel.wakeup
         var reported: ConnectorFailure??
+        var watch = BridgeWatch(run)
         while !run.channel.isClosed {
             let (seen, orders) = (wakeup.count, run.orders)
             if orders.stopBy != nil, intake?.isBusy != true { break }
@@ -73,7 +74,9 @@ struct PartitionThread {
                 deadline = min(deadline, try delivery.step(isPaused: orders.isPaused))
             }
             if let intake { deadline = min(deadline, intake.step(orders)) }
-            let failure = delivery?.failure ?? intake?.failure ?? upkeep.failure
+            let bridge = connector.bridge
+            if let bridge { watch.review(bridge) }
+            let failure = delivery?.failure ?? intake?.failure ?? upkeep.failure ?? bridge?.refusal
             if reported != .some(failure), !run.channel.isClosed {
                 run.monitor.setFailure(failure)
                 reported = .some(failure)
@@ -82,6 +85,7 @@ struct PartitionThread {
             wakeup.wait(after: seen, until: deadline, orInput: intake?.awaitedInput)
         }
         delivery?.finish()
+        if let bridge = connector.bridge { watch.finish(bridge) }
     }
 
     private func retryNow() {

@@ -15,6 +15,8 @@ struct RetainedReplay {
     private let record: StoredConnector
     private let channel: NodeChannel
     private let filters: [[UInt8]]
+    /// Whether to include what the bridge has received. The remote broker has then lost its data.
+    var includesReceived = false
     /// The index of the current filter, and the position among its topics.
     private var position = (filter: 0, cursor: [UInt8]())
 
@@ -23,14 +25,14 @@ struct RetainedReplay {
         filters = assignment.definition.outline.topics.map { Array($0.utf8) }
     }
 
-    /// Throws if it cannot go on now. Changes the record when it is done.
-    mutating func advance(until deadline: Instant) throws(SinkError) {
+    /// Throws if it cannot go on now. Returns whether it is done.
+    mutating func advance(until deadline: Instant) throws(SinkError) -> Bool {
         // Before the routes hold, a change after the read would be missed.
         guard try ConnectorStatus.read([(record, revision)], channel)[0].isInForce else {
             throw .lost
         }
         while position.filter < filters.count {
-            guard EventLoop.clock < deadline else { return }
+            guard EventLoop.clock < deadline else { return false }
             var list = AdminList(tenant: record.tenant)
             (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
             list.limit = SinkLimits.retainedPage
@@ -39,9 +41,11 @@ struct RetainedReplay {
             try queue(page.items.map(\.topic).filter(isNew))
             position = (position.filter + (page.cursor.isEmpty ? 1 : 0), page.cursor)
         }
+        guard record.awaitsRetained else { return true }
         var done = record
         done.awaitsRetained = false
         guard try channel.put(done, replacing: revision) != nil else { throw .lost }
+        return true
     }
 
     private func isNew(_ topic: [UInt8]) -> Bool {
@@ -73,6 +77,10 @@ struct RetainedReplay {
             var message = AdminMessage(topic: topic)
             if case .message(let found, _) = response {
                 message = found
+                if includesReceived, message.publisher == record.origin {
+                    message.publisher = []
+                    LoopGuard.clear(&message.properties)
+                }
             } else if response != .refused(.notFound) {
                 throw SinkError(response)
             }

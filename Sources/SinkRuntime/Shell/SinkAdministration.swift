@@ -48,7 +48,7 @@ package struct SinkAdministration {
     )
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        try requireFinalized()
+        try require(.isolation, for: "sinks and sources")
         let new = definition.record(number: SecureRandom.uint64() >> 16)
         if let problem = new.problem { throw SinkError(.definitionInvalid, problem) }
         var isNew = false
@@ -96,11 +96,11 @@ package struct SinkAdministration {
         }
     }
 
-    func requireFinalized() throws(SinkError) {
-        if case .versions(let versions) = channel.ask(.versions), versions.active < .isolation {
+    func require(_ version: ClusterVersion, for feature: String) throws(SinkError) {
+        if channel.lacks(version) {
             throw SinkError(
                 .notFinalized,
-                "sinks and sources need cluster version \(ClusterVersion.isolation.rawValue); "
+                "\(feature) need cluster version \(version.rawValue); "
                     + "upgrade every node, then run `apus ctl cluster finalize`")
         }
     }

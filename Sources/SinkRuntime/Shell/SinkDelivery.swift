@@ -21,13 +21,13 @@ final class SinkDelivery {
         reader = QueueReader(
             run.queue, run.epoch, window: (max(messages, SinkLimits.creditMessagesMin), windowBytes)
         )
-        let mayLoop =
+        let loopGuard: LoopGuard? =
             switch sink.destination {
-            case .mqtt, .kafka, .republish: true
-            case .http, .postgres, .custom: false
+            case .mqtt(let bridge): LoopGuard(run.record, allowsReplies: bridge.keepsMessages)
+            case .kafka, .republish: LoopGuard(run.record)
+            case .http, .postgres, .custom: nil
             }
-        machine = SinkMachine(
-            sink, loopGuard: mayLoop ? LoopGuard(run.record) : nil, seed: SecureRandom.uint64())
+        machine = SinkMachine(sink, loopGuard: loopGuard, seed: SecureRandom.uint64())
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure }

@@ -6,6 +6,7 @@ package struct SinkMetrics {
     /// The values of all series.
     struct Values {
         var (owned, failing, backlog, backlogBytes, ageSeconds, deadLetters) = (0, 0, 0, 0, 0, 0)
+        var queues = 0
         /// In the order of `outcomes`.
         var messages: [Int] = []
     }
@@ -22,6 +23,7 @@ package struct SinkMetrics {
         ("sink_backlog_bytes", "Bytes in their queues."),
         ("sink_oldest_age_seconds", "Age of the oldest message in their queues."),
         ("sink_dead_letters", "Stored dead letters, on the owner of the first partition."),
+        ("sink_queues", "Persistent sessions that hold those partitions and dead letters."),
     ].map { ServiceMetric($0, .gauge, labels: labels, help: $1) }
     private static let messages = ServiceMetric(
         "sink_messages_total", .counter, labels: labels + ["outcome"],
@@ -43,6 +45,7 @@ package struct SinkMetrics {
     func set(_ new: Values) {
         let gauges = [
             new.owned, new.failing, new.backlog, new.backlogBytes, new.ageSeconds, new.deadLetters,
+            new.queues,
         ]
         for case (let series?, let value) in zip(series, gauges + new.messages) {
             series.add(value - Int(clamping: series.value))

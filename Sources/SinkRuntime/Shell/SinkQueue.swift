@@ -136,6 +136,29 @@ struct SinkQueue {
 
     // MARK: Messages
 
+    /// One page of whole messages, and the position of the next; 0 after the last.
+    func read(from first: UInt64, limit: Int) throws(SinkError) -> (
+        entries: [(sequence: UInt64, message: SinkMessage)], next: UInt64
+    ) {
+        let bytes = try query(.records(session, from: first, limit: UInt32(limit)))
+        if InboxResult.status(of: bytes) == .noSession { return ([], 0) }
+        guard let page = RecordsResponse.decode(bytes) else { throw SinkError(.refused(.busy)) }
+        let entries = page.entries.compactMap { sequence, record in
+            record.withRawSpan { SinkMessage(record: $0) }.map { (sequence, $0) }
+        }
+        return (entries, page.next)
+    }
+
+    /// Like `read`, with only the start of each payload.
+    func peek(from first: UInt64, limit: Int) throws(SinkError) -> (
+        previews: [MessagePreview], next: UInt64
+    ) {
+        let bytes = try query(.peek(session, from: first, limit: UInt32(limit)))
+        if InboxResult.status(of: bytes) == .noSession { return ([], 0) }
+        guard let page = PeekResponse.decode(bytes) else { throw SinkError(.refused(.busy)) }
+        return (page.messages, page.next)
+    }
+
     /// Appends messages. Returns for each whether it is done with: stored, or dropped and counted
     /// by a queue that is set to drop. With `limits`, a queue that does not exist is created.
     func append(_ messages: [SinkMessage], creatingWith limits: QueueLimits? = nil)

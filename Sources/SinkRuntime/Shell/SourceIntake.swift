@@ -61,7 +61,9 @@ final class SourceIntake {
     private func add(_ batch: SourceBatch, _ orders: PartitionRun.Orders) {
         isBusy = true
         let (now, wallTime) = (EventLoop.clock, run.environment.node.wallTime())
-        let guards = orders.pairedSinks + [LoopGuard(run.record)]
+        let guards = orders.pairedSinks + [LoopGuard(run.record, allowsReplies: true)]
+        // A circle through Kafka always has a sink, which marks the message.
+        let marks = connector.bridge == nil ? [] : guards
         var counts = SinkCounts()
         (counts.filtered, counts.shed) = (batch.filtered, batch.dropped)
         for var message in batch.messages {
@@ -69,7 +71,7 @@ final class SourceIntake {
                 counts.looped += 1
                 continue
             }
-            for sink in orders.pairedSinks { sink.mark(&message) }
+            for one in marks { one.mark(&message) }
             message.time = wallTime
             let receipt = QueueReceipt(unstored: message)
             machine.add(message, receipt, now: now)
@@ -93,7 +95,9 @@ final class SourceIntake {
         case .wait(let deadline): return machine.isEmpty ? .zero : deadline
         case .send(let batch): publish = LocalPublish(batch, by: run.record, run.channel)
         case .deadLetter(let whole):
-            let letters = whole.map { $0.asInboundLetter(of: run.record) }
+            let letters = whole.map {
+                $0.asInboundLetter(of: run.record, within: run.definition.deadLetterLimits)
+            }
             let (isStored, failure) = run.store(letters)
             machine.stored(isStored, failure: failure, now: EventLoop.clock)
         }

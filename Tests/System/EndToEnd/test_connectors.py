@@ -13,7 +13,8 @@ from destinations import Kafka, Mosquitto, Port, Postgres, Web, running
 from harness import wait_until
 
 MANUAL = (harness.ROOT / "Docs/Build/SINKS.md").read_text()
-RECIPES = {name: text for text, name in re.findall(r"```yaml\n(name: (\w+)\n.*?)```", MANUAL, re.S)}
+MORE = (harness.ROOT / "Docs/Reference/SINK-RECIPES.md").read_text()
+RECIPES = {name: text for text, name in re.findall(r"```yaml\n(name: (\w+)\n.*?)```", MANUAL + MORE, re.S)}
 NUMBERS = [str(number) for number in range(30)]
 
 
@@ -194,10 +195,10 @@ class BridgeTests(ConnectorTest):
 
     def test_an_imported_mosquitto_bridge_works(self):
         remote = running(self, Mosquitto())
-        text = f"\ufeffconnection old\r\naddress {remote.address}\r\ntopic old/# both 1\r\nnotifications true\r\n"
+        text = f"\ufeffconnection old\r\naddress {remote.address}\r\ntopic old/# both 1\r\nround_robin true\r\n"
         self.use("sinks", "old")
         done = self.node.ctl("sinks", "import", self.cluster.write("mosquitto.conf", text))
-        self.assertIn("notifications is not carried over", done.stdout + done.stderr)
+        self.assertIn("round_robin is not carried over", done.stdout + done.stderr)
         self.assert_crosses_once(remote, "old/1")
 
     def test_the_recipe_keeps_flags_and_survives_an_outage(self):
@@ -239,8 +240,6 @@ class BridgeTests(ConnectorTest):
 
     def test_bridges_that_would_loop_are_refused(self):
         bridge = {"address": self.silent_address(), "version": "3.1.1"}
-        text = f"connection c\naddress {bridge['address']}\ntopic t/# both 1\ntopic # out 1 t/a/ t/a/site/\n"
-        self.assertIn("would loop", self.node.ctl("sinks", "import", "-", "--dry-run", stdin=text).stderr)
         self.create(mqtt=bridge | {"inbound": {"topics": ["t/#"]}})
         self.assertIn("would loop", self.node.api("PUT", "/sinks/second", {"topics": ["t/a"], "mqtt": bridge}).text)
 

@@ -150,7 +150,7 @@ class SingleNodeTests(SinkTest):
         self.publish("stuck/a", ["x" * 2000, "next"])
         self.assertIn("deadLetters.queueBytes", self.wait_for("stuck", state="blocked", backlog=2)["lastError"])
         self.ctl("sinks", "skip", "stuck")
-        self.wait_for("stuck", state="running", backlog=0)
+        self.wait_for("stuck", state="running", backlog=0, deadLetters=1)
         self.assertEqual(server.payloads(), ["next"])
 
     def test_an_update_keeps_the_backlog_and_a_new_sink_of_the_same_name_does_not(self):

@@ -7,7 +7,8 @@ extension ConnectorStatus {
     /// times.
     func json(for request: AdminRequest) -> JSONValue {
         let now = request.wallTime
-        let outline = try? ConnectorDefinition(record).outline
+        let definition = try? ConnectorDefinition(record)
+        let outline = definition?.outline
         let isAdministrator = request.caller.tenant == nil && request.caller.role == .admin
         let list = partitions.enumerated().map { number, partition in
             let own = JSONValue.fields([
@@ -21,6 +22,7 @@ extension ConnectorStatus {
             "topics": .list((outline?.topics ?? []).map(JSONValue.text)),
             "revision": .integer(Int(clamping: revision)), "paused": .flag(record.isPaused),
             "deadLetters": .integer(deadLetters.messages), "partitions": .list(list),
+            "warnings": definition?.warning.map { .list([.text($0)]) },
             "definition": isAdministrator ? try? JSONReader.decode(record.definition) : nil,
         ])
         return Self.add(partitions, to: head, now)

@@ -35,12 +35,51 @@ extension SinkEndpoint {
         let message = letter.message
         let text = String(validating: message.payload, as: UTF8.self)
         return .fields([
-            "topic": .text(message.topic.text), "publisher": .text(message.clientID.text),
+            "id": .text(letter.id), "topic": .text(message.topic.text),
+            "publisher": .text(message.clientID.text),
             "publishedAt": JSONValue(message.time), "reason": .text(letter.reason),
             text == nil ? "payloadBase64" : "payload": .text(text ?? message.payload.base64),
             "payloadBytes": .integer(letter.payloadBytes),
             "payloadTruncated": .flag(message.payload.count < letter.payloadBytes),
         ])
+    }
+
+    func showLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let record = try find(request.parameters[0], request).record
+        let letter = try await run(request) {
+            try $0.deadLetter(request.parameters[1], of: record).letter
+        }
+        let (message, properties) = (
+            letter.message, AdminProperties(encoded: letter.message.properties)
+        )
+        let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
+            ["name": .text(pair.name.text), "value": .text(pair.value.text)]
+        }
+        return .json(
+            Self.json(letter).adding([
+                "retain": .flag(message.retain), "userProperties": .list(pairs),
+                "keyBase64": message.key.map { .text($0.base64) },
+            ]))
+    }
+
+    func deleteLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try await removeLetter(request, replays: false)
+    }
+
+    func replayLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try await removeLetter(request, replays: true)
+    }
+
+    private func removeLetter(_ request: AdminRequest, replays: Bool) async throws(Problem)
+        -> APIResponse
+    {
+        try request.allowQuery()
+        let record = try find(request.parameters[0], request).record
+        try await run(request) {
+            try $0.removeDeadLetter(request.parameters[1], of: record, replays: replays)
+        }
+        return .nothing
     }
 
     func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -54,10 +93,14 @@ extension SinkEndpoint {
         try request.allowQuery("count")
         let record = try find(request.parameters[0], request).record
         let limit = try request.number("count", 1...Int.max) ?? .max
-        let (done, left) = try await run(request) {
+        let counts = try await run(request) {
             try $0.replayDeadLetters(of: record, limit: limit)
         }
-        return .json(["replayed": .integer(done), "remaining": .integer(left)] as JSONValue)
+        return .json(
+            JSONValue.fields([
+                "replayed": .integer(counts.replayed), "remaining": .integer(counts.remaining),
+                "kept": .nonZero(UInt64(counts.kept)),
+            ]))
     }
 
     func skip(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -16,6 +16,7 @@ struct SinkEndpoint {
 
     private var routes: [Route] {
         let one = "/api/v1/\(role)s/{name}"
+        let letter = one + "/dead-letters/{id}"
         let common = [
             Route("GET", "/api/v1/\(role)s", role: .viewer, scope: .tenant, list),
             Route("GET", one, role: .viewer, scope: .tenant, show),
@@ -25,10 +26,14 @@ struct SinkEndpoint {
             Route("POST", one + "/resume", role: .operator, scope: .cluster, resume),
             Route("GET", one + "/dead-letters", role: .viewer, scope: .tenant, deadLetters),
             Route("DELETE", one + "/dead-letters", role: .admin, scope: .cluster, purge),
+            Route("POST", one + "/dead-letters/replay", role: .operator, scope: .cluster, replay),
+            Route("GET", letter, role: .viewer, scope: .tenant, showLetter),
+            Route("DELETE", letter, role: .admin, scope: .cluster, deleteLetter),
+            Route("POST", letter + "/replay", role: .operator, scope: .cluster, replayLetter),
+            Route("GET", one + "/history", role: .viewer, scope: .tenant, history),
         ]
         guard role == .sink else { return common }
         return common + [
-            Route("POST", one + "/dead-letters/replay", role: .operator, scope: .cluster, replay),
             Route("POST", one + "/skip", role: .admin, scope: .cluster, skip),
             Route("POST", one + "/test", role: .admin, scope: .cluster, test),
         ]
@@ -78,6 +83,15 @@ struct SinkEndpoint {
         let stored = try find(request.parameters[0], request)
         let status = try await run(request) { try $0.status(of: [stored])[0] }
         return .versioned(status.json(for: request), status.revision)
+    }
+
+    private func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "since")
+        let key = SinkSample.key(
+            role: role.rawValue, name: try find(request.parameters[0], request).record.name)
+        return try await MonitorEndpoint.history(.sinkSamples, request) { entries in
+            entries.reduce(into: SinkSample()) { $0.add($1, key: key) }.json
+        }
     }
 
     private func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {

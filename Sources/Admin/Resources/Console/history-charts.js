@@ -38,12 +38,13 @@ function dropSeries(samples) {
 }
 
 /** @type {import("./time-chart.js").ChartDefinition<Sample>[]} */
-const charts = [
+const clusterCharts = [
   {
     title: "Messages per second", format: compact, leastMaximum: 4,
     series: () => [
       ["in", ({ rates }) => rates.publishes_received_total],
       ["out", ({ rates }) => rates.publishes_sent_total],
+      ["to sinks", ({ sinks }) => sinks?.rate],
     ],
   },
   {
@@ -89,11 +90,11 @@ const charts = [
 export class HistoryCharts {
   /**
    * @param {AbortSignal} signal
-   * @param {string} [node] by default, the sum of all nodes
+   * @param {{node?: string, tenant?: string}} [query] by default, the sum of all nodes
    */
-  constructor(signal, node) {
+  constructor(signal, query, path = "/cluster/history", charts = clusterCharts) {
     /** @private */
-    this.node = node;
+    this.source = { path, query };
     /** @private */
     this.period = longestPeriod;
     /**
@@ -116,10 +117,10 @@ export class HistoryCharts {
 
   /** Loads the samples that are new, and returns the newest one. */
   async load() {
-    const { node, history: old } = this;
+    const { source, history: old } = this;
     const since = old.time > 0 ? old.time - rereadMilliseconds : undefined;
     /** @type {SampleList} */
-    const fresh = await get("/cluster/history", { node, since });
+    const fresh = await get(source.path, { ...source.query, since });
     const [start, end] = [fresh.time - periods[longestPeriod], fresh.samples[0]?.time ?? Infinity];
     const kept = old.samples.filter((sample) => sample.time > start && sample.time < end);
     this.history = { ...fresh, samples: [...kept, ...fresh.samples] };

@@ -82,7 +82,7 @@ export function clusterPage({ signal }) {
 
 /** @param {PageContext} context */
 export function nodePage({ query, signal }) {
-  const charts = new HistoryCharts(signal, query.node);
+  const charts = new HistoryCharts(signal, { node: query.node });
   return [
     live(signal, () => Promise.all([loadCluster(), charts.load()]), ([cluster]) => {
       charts.draw();

@@ -24,7 +24,7 @@ export function overviewPage({ signal }) {
         clusterHealth(nodes),
         alertSummary(alerts.items),
         gapNotice({ ...alerts, unreachableNodes: metrics.silent }),
-        tiles(metrics.total, newest?.rates),
+        tiles(metrics.total, newest),
       ];
     }),
     charts.element,
@@ -41,16 +41,19 @@ function alertSummary(alerts) {
 
 /**
  * @param {Metrics} total
- * @param {Figures} [rates]
+ * @param {Sample} [newest]
  */
-function tiles({ values, drops }, rates) {
+function tiles({ values, drops }, newest) {
+  const rates = newest?.rates;
+  const { rate = 0, delivered = 0, queues = 0 } = newest?.sinks ?? {};
   return grid("tiles",
     tile("Clients", count(values.sessions_connected),
-      plural(values.sessions_stored, "persistent session"), "clients"),
+      plural(Math.max(values.sessions_stored - queues, 0), "persistent session"), "clients"),
     tile("Messages in", `${compact(rates?.publishes_received_total)}/s`,
       `${compact(values.publishes_received_total)} since start`, "topics"),
-    tile("Messages out", `${compact(rates?.publishes_sent_total)}/s`,
-      `${compact(values.publishes_sent_total)} since start`, "subscriptions"),
+    tile("Messages out", `${compact(rates && rates.publishes_sent_total + rate)}/s`,
+      `${compact(values.publishes_sent_total + delivered)} since start`
+        + (delivered > 0 ? `, ${compact(delivered)} to sinks` : ""), "subscriptions"),
     tile("Stored in queues", count(values.messages_stored), bytes(values.message_bytes_stored),
       "queues"),
     tile("Retained topics", count(values.retained_topics), "in all tenants", "retained"),

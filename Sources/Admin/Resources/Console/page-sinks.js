@@ -3,11 +3,12 @@
 import { get, request, segment } from "./api.js";
 import { tenantColumns } from "./columns.js";
 import { askForDefinition } from "./connector-editor.js";
-import { openDialog } from "./dialog.js";
-import { count, dateTime, duration, missing, plural } from "./format.js";
+import { openDialog, showDialog } from "./dialog.js";
+import { compact, count, dateTime, duration, missing, plural } from "./format.js";
 import { button, checkbox } from "./forms.js";
+import { HistoryCharts } from "./history-charts.js";
 import { live } from "./live.js";
-import { payloadPreview } from "./payload.js";
+import { payloadPreview, PayloadView } from "./payload.js";
 import { pagedTable, table } from "./table.js";
 import { confirmChange, toast } from "./toast.js";
 import { badge, card, facts, link, mono, notice, row } from "./widgets.js";
@@ -28,6 +29,22 @@ const progressColumns = [
   ["Backlog", (one) => known(one, one.backlog), "number"],
   ["Oldest", (one) => duration(one.oldestAgeSeconds || undefined), "number"],
   ["Delivered", (one) => known(one, one.delivered), "number"],
+];
+
+/** @type {import("./time-chart.js").ChartDefinition<Sample>[]} */
+const connectorCharts = [
+  {
+    title: "Messages per second", format: compact, leastMaximum: 4,
+    series: () => [
+      ["delivered", ({ rates }) => rates.delivered],
+      ["retried", ({ rates }) => rates.retried],
+      ["dead letters", ({ rates }) => rates.deadLettered],
+    ],
+  },
+  {
+    title: "Backlog", format: compact, leastMaximum: 4,
+    series: () => [["messages", ({ gauges }) => gauges.backlog]],
+  },
 ];
 
 /** @type {Column<DeadLetter>[]} */
@@ -111,8 +128,29 @@ function actions(role, status, context) {
   ];
 }
 
+/**
+ * @param {string} path
+ * @param {PageContext} context
+ */
+function letterActions(path, { tenant, reload }) {
+  async function show() {
+    const letter = await get(path, { tenant });
+    showDialog("Dead letter", facts({ Topic: mono(letter.topic), Reason: mono(letter.reason) }),
+      new PayloadView(letter).element);
+  }
+  const remove = () => openDialog(
+    { title: "Delete this dead letter?", action: "Delete", isDestructive: true }, [],
+    () => request("DELETE", path).then(reload));
+  return [
+    button("Show", show),
+    button("Send again", () => request("POST", `${path}/replay`).then(reload), needs("operator")),
+    button("Delete", remove, { ...needs("admin"), style: "danger" }),
+  ];
+}
+
 /** @param {PageContext} context */
-export function sinkPage({ query, tenant, signal, reload }) {
+export function sinkPage(context) {
+  const { query, tenant, signal, reload } = context;
   const role = query.role === "source" ? "source" : "sink";
   const path = pathOf(role, query.name ?? "");
   const letters = `${path}/dead-letters`;
@@ -122,16 +160,20 @@ export function sinkPage({ query, tenant, signal, reload }) {
     ["Owner", (one) => mono(one.owner)],
     ...progressColumns,
     ["Last error", (one) => mono(one.lastError), "long"],
+    ["At", (one) => dateTime(one.lastErrorAt), "nowrap"],
   ];
   /** @param {ConnectorStatus} status */
-  const render = (status) => card({ title: status.name },
+  const render = (status) => card(
+    { title: status.name, actions: row(actions(role, status, context).slice(0, 2)) },
+    status.warnings?.map((warning) => notice("warn", warning)),
     facts({
       System: mono(`${status.kind} ${status.summary}`), Topics: mono(status.topics.join(" ")),
     }),
     table(columns, status.partitions, ""));
   async function replay() {
-    const { replayed, remaining } = await request("POST", `${letters}/replay`);
+    const { replayed, remaining, kept } = await request("POST", `${letters}/replay`);
     confirmChange(`${plural(replayed, "dead letter")} queued again.`);
+    if (kept) toast("warn", `${count(kept)} still cannot be published.`);
     if (remaining > 0) toast("warn", `${count(remaining)} remain. Choose Replay again.`);
     reload();
   }
@@ -139,11 +181,18 @@ export function sinkPage({ query, tenant, signal, reload }) {
     { title: "Delete all dead letters?", action: "Purge", isDestructive: true }, mono(query.name),
     () => request("DELETE", letters).then(reload));
   const buttons = row(
-    role === "sink" && button("Replay", replay, needs("operator")),
+    button("Replay", replay, needs("operator")),
     button("Purge", purge, needs("admin")));
+  const charts = new HistoryCharts(signal, { tenant }, `${path}/history`, connectorCharts);
+  /** @type {Column<DeadLetter>} */
+  const last = ["", ({ id }) => letterActions(`${letters}/${segment(id)}`, context), "actions"];
   return [
-    live(signal, () => get(path, { tenant }), render),
+    live(signal, () => Promise.all([get(path, { tenant }), charts.load()]), ([status]) => {
+      charts.draw();
+      return render(status);
+    }),
+    charts.element,
     card({ title: "Dead letters", actions: buttons },
-      pagedTable(letters, { tenant }, letterColumns, "There are no dead letters.")),
+      pagedTable(letters, { tenant }, [...letterColumns, last], "There are no dead letters.")),
   ];
 }

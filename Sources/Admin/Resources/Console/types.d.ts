@@ -54,7 +54,7 @@ interface ClusterMetrics { total: Metrics; silent: number[] }
 /** The metrics of one interval. Rates and drops are per second. */
 interface Sample {
   time: number; partial: boolean; gauges: Figures; rates: Figures; drops: Figures;
-  p50: Figures; p99: Figures;
+  p50: Figures; p99: Figures; sinks?: Figures;
 }
 interface SampleList extends Gaps { time: number; samples: Sample[] }
 interface Resources extends FromNode {
@@ -200,6 +200,7 @@ interface ConnectorProgress {
   oldestAgeSeconds: number;
   delivered: number;
   lastError?: string;
+  lastErrorAt?: number;
 }
 
 interface ConnectorPartition extends ConnectorProgress {
@@ -218,9 +219,11 @@ interface ConnectorStatus extends ConnectorProgress {
   deadLetters: number;
   partitions: ConnectorPartition[];
   definition?: object;
+  warnings?: string[];
 }
 
 interface DeadLetter extends Payload {
+  id: string;
   topic: string;
   publishedAt: number;
   reason: string;

@@ -30,10 +30,12 @@ package enum InboxQuery: Equatable, Sendable {
     case pendingWills(tenant: [UInt8], bucket: UInt16)
     /// Returns the range's `PendingSources`. From `ClusterVersion.budgets` on.
     case pendingSources
+    /// Like `peek`, but returns whole messages. From `ClusterVersion.budgets` on.
+    case records(SessionName, from: UInt64, limit: UInt32)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
-        case groups, peek, keyedPublish, pendingWills, pendingSources
+        case groups, peek, keyedPublish, pendingWills, pendingSources, records
     }
 
     /// The encoded query.
@@ -51,8 +53,9 @@ package enum InboxQuery: Equatable, Sendable {
         case .groups(let list):
             writer.append(Kind.groups.rawValue)
             list.encode(into: &writer)
-        case .peek(let session, let first, let limit):
-            writer.append(Kind.peek.rawValue)
+        case .peek(let session, let first, let limit), .records(let session, let first, let limit):
+            let kind: Kind = if case .peek = self { .peek } else { .records }
+            writer.append(kind.rawValue)
             session.encode(into: &writer)
             writer.append(bigEndian: first)
             writer.append(bigEndian: limit)
@@ -100,6 +103,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
             case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())
             case .pendingSources: .pendingSources
+            case .records: .records(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))

@@ -180,7 +180,10 @@ package final class InboxMachine: RangeMachine {
             case .search(let list, let criteria): search(list, criteria, ticket, output)
             case .groups(let list): groups(list, ticket, output)
             case .peek(let session, let first, let limit):
-                peek(session, from: first, limit: Int(limit), ticket, output)
+                peek(session, from: first, limit: Int(limit), PendingPeek(ticket: ticket), output)
+            case .records(let session, let first, let limit):
+                let whole = PendingPeek(ticket: ticket, isWhole: true)
+                peek(session, from: first, limit: Int(limit), whole, output)
             case .keyedPublish(let publisher, let key):
                 keyedPublish(publisher, key: key, ticket, output)
             case .pendingSources: pendingSources(ticket, output)
@@ -254,7 +257,7 @@ package final class InboxMachine: RangeMachine {
         readBytes -= read.byteCount
         // Serve the waiting records before this one requests its next page.
         pumpWaiting(output)
-        if case .peek(let peek) = read.purpose { completePeek(peek, values, output) }
+        if case .peek(let peek) = read.purpose { peek.complete(values, output) }
         let index = read.parts.session
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {

@@ -1,34 +1,59 @@
 import Base
 import KV
 
-/// A page of a queue whose rows are being read for a `peek` query.
+/// A page of a queue whose rows are being read for a `peek` or `records` query.
 struct PendingPeek {
     var ticket: QueryTicket
-    var entries: [EntryRead]
+    var isWhole = false
+    var entries: [EntryRead] = []
     /// The flags of each entry, or nil if only its row has them.
-    var flags: [UInt8?]
-    var next: UInt64
+    var flags: [UInt8?] = []
+    var next: UInt64 = 0
+
+    /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
+    func complete(_ values: [[UInt8]?], _ output: MachineOutput) {
+        var (previews, whole) = (PeekResponse(next: next), RecordsResponse(next: next))
+        for (read, known) in zip(entries, flags) {
+            let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
+            let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
+            guard let record, let flags = known ?? row?.flags else { continue }
+            guard !isWhole else {
+                whole.entries.append((read.sequence, Array(record)))
+                continue
+            }
+            let preview = record.withUnsafeBytes {
+                MessagePreview(
+                    record: RawSpan(_unsafeBytes: $0), qos: flags & 3, retain: flags & 4 != 0)
+            }
+            if let preview { previews.messages.append(preview) }
+        }
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            if isWhole { whole.encode(into: &writer) } else { previews.encode(into: &writer) }
+        }
+    }
 }
 
 /// Reads the messages of a session's or a group's queue without changing the queue.
 extension InboxMachine {
     func peek(
-        _ name: SessionName, from first: UInt64, limit: Int, _ ticket: QueryTicket,
+        _ name: SessionName, from first: UInt64, limit: Int, _ query: PendingPeek,
         _ output: MachineOutput
     ) {
+        let ticket = query.ticket
         let index = find(name)
         guard index >= 0, sessions[index].pointee.hasQueue else {
             return output.respond(ticket) { $0.append(status: .noSession) }
         }
         guard hasRoomForRead else { return output.respond(ticket) { $0.append(status: .crowded) } }
         var page = EntryPage()
-        var peek = PendingPeek(ticket: ticket, entries: [], flags: [], next: 0)
+        var peek = query
         if let queue = sessions[index].pointee.queue {
             let limit = max(1, min(limit, InboxLimits.listPageMax))
             select(queue, of: index, from: first, limit: limit, &page, &peek)
         }
         peek.entries = page.entries
-        guard !page.keys.isEmpty else { return completePeek(peek, [], output) }
+        guard !page.keys.isEmpty else { return peek.complete([], output) }
         _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
     }
 
@@ -76,24 +101,5 @@ extension InboxMachine {
         }
         page.bytes = InboxLimits.indexPageBytes
         peek.next = end < paged.end || !paged.recent.isEmpty ? end : 0
-    }
-
-    /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
-    func completePeek(_ peek: PendingPeek, _ values: [[UInt8]?], _ output: MachineOutput) {
-        var response = PeekResponse(next: peek.next)
-        for (read, known) in zip(peek.entries, peek.flags) {
-            let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
-            let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
-            guard let record, let flags = known ?? row?.flags else { continue }
-            let preview = record.withUnsafeBytes {
-                MessagePreview(
-                    record: RawSpan(_unsafeBytes: $0), qos: flags & 3, retain: flags & 4 != 0)
-            }
-            if let preview { response.messages.append(preview) }
-        }
-        output.respond(peek.ticket) { writer in
-            writer.append(status: .ok)
-            response.encode(into: &writer)
-        }
     }
 }

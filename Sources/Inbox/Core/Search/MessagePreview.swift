@@ -75,3 +75,23 @@ package struct PeekResponse: Equatable, Sendable {
         writer.append(bigEndian: next)
     }
 }
+
+/// The response to a `records` query, in the pages of a `PeekResponse`.
+package struct RecordsResponse: Sendable {
+    package var entries: [(sequence: UInt64, record: [UInt8])] = []
+    package var next: UInt64 = 0
+
+    package static func decode(_ bytes: [UInt8]) -> RecordsResponse? {
+        InboxResult.decode(bytes) {
+            RecordsResponse(entries: $0.list16 { ($0.u64(), $0.bytes32()) }, next: $0.u64())
+        }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(list16: entries) { writer, entry in
+            writer.append(bigEndian: entry.sequence)
+            writer.append(bytes32: entry.record)
+        }
+        writer.append(bigEndian: next)
+    }
+}

@@ -39,6 +39,7 @@ package enum DiagnosticRequest: Equatable, Sendable {
     package var requiredVersion: ClusterVersion? {
         switch self {
         case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
+        case .journal(.sinkSamples, _): .budgets
         case .recentDrops, .refusals, .usage, .will, .startWatch, .journal, .lastSeen: .isolation
         }
     }

@@ -15,10 +15,11 @@ package struct BridgeOrder {
         case overtaken(reason: String)
     }
 
-    /// The window grows by one for this many accepted messages.
-    package static let acceptedPerStep = 100
+    /// From the second accepted message on, each widens the window by this much. The window is then
+    /// four times as large after each round trip.
+    private static let growth = 3
     /// How long it stays at one after a refusal.
-    package static let cautionTime = Duration.seconds(600)
+    package static let cautionTime = Duration.seconds(10)
 
     private var accepted = 0
     private var growsFrom = Instant.zero
@@ -42,7 +43,7 @@ package struct BridgeOrder {
     package func outcome(of sequence: UInt64) -> Outcome? { outcomes[sequence] }
 
     package func hasRoom(for topic: UInt64) -> Bool {
-        counts[topic] ?? 0 <= accepted / Self.acceptedPerStep
+        counts[topic] ?? 0 <= max(accepted - 1, 0) * Self.growth
     }
 
     package mutating func send(_ sequence: UInt64, topic: UInt64) {

@@ -7,6 +7,27 @@ package protocol Connector: AnyObject {
     /// Connects, or keeps the connection alive. Call it about once a second while idle.
     func maintain() throws(ConnectorFailure)
     func close()
+    /// Nil unless the connector is a bridge.
+    var bridge: BridgeState? { get }
+}
+
+extension Connector {
+    package var bridge: BridgeState? { nil }
+}
+
+/// The state of a bridge's connection.
+package struct BridgeState: Sendable {
+    package var isConnected = false
+    /// The connections so far, and those at which the remote broker had no session.
+    package var connections = 0
+    package var newSessions = 0
+    package var isPersistent = false
+    /// The local `stateTopic`.
+    package var topic: [UInt8]?
+    /// A refused subscription. The bridge works without it.
+    package var refusal: ConnectorFailure?
+
+    package init() {}
 }
 
 /// Writes the messages of one partition to a destination.

@@ -10,6 +10,14 @@ package struct ConnectorFailure: Error, Equatable, Sendable, CustomStringConvert
         case message
     }
 
+    /// What else may explain a failure whose kind is not `message`.
+    package enum Suspect: Sendable {
+        /// The destination has not finished the batch in time.
+        case size
+        /// The destination has failed while it worked on the batch.
+        case content
+    }
+
     /// A reason may quote the other system, so it is cut to this many Unicode scalars.
     package static let reasonLengthMax = 600
 
@@ -17,8 +25,12 @@ package struct ConnectorFailure: Error, Equatable, Sendable, CustomStringConvert
     package var reason: String
     /// How long the destination has asked to be left alone.
     package var retryAfter: Duration?
+    package var suspect: Suspect?
 
-    package init(_ kind: Kind, _ reason: String, retryAfter: Duration? = nil) {
+    package init(
+        _ kind: Kind, _ reason: String, retryAfter: Duration? = nil, suspect: Suspect? = nil
+    ) {
+        self.suspect = suspect
         self.kind = kind
         self.reason = String(reason.unicodeScalars.prefix(Self.reasonLengthMax))
             .split(whereSeparator: { $0.isWhitespace || $0 < " " }).joined(separator: " ")

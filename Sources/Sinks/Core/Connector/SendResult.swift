@@ -1,12 +1,24 @@
 /// What became of a batch.
 package struct SendResult: Equatable, Sendable {
-    /// A message that can never be delivered as it is, and so becomes a dead letter.
+    /// How sure it is that a rejected message is at fault, and not the destination.
+    package enum Evidence: Sendable {
+        /// The connector has found the fault itself.
+        case certain
+        /// The destination blames the message. It may blame every message for a while.
+        case refused
+        /// The destination gives the same response to a wrong setup.
+        case doubtful
+    }
+
+    /// A message that cannot be delivered as it is.
     package struct Rejection: Equatable, Sendable {
         /// Counted from the start of the batch.
         package var offset: Int
         package var reason: String
+        package var evidence: Evidence
 
-        package init(offset: Int, reason: String) {
+        package init(offset: Int, reason: String, _ evidence: Evidence = .certain) {
+            self.evidence = evidence
             self.offset = offset
             self.reason = reason
         }

@@ -104,6 +104,17 @@ struct DefinitionReader {
         return try DefinitionReader(value, path: field(name), fields: fields)
     }
 
+    /// A list of objects, which is empty if it is absent.
+    func objects(_ name: String, _ fields: [String]) throws(DefinitionError) -> [DefinitionReader] {
+        guard let list = self[name] else { return [] }
+        guard list.kind == .array, (1...Self.itemsMax).contains(list.childCount) else {
+            throw error(name, "has the wrong form", "list 1 to \(Self.itemsMax) objects")
+        }
+        return try list.children.enumerated().map { index, item throws(DefinitionError) in
+            try DefinitionReader(item.value, path: "\(field(name))[\(index)]", fields: fields)
+        }
+    }
+
     func text(_ name: String) throws(DefinitionError) -> String? {
         guard let value = self[name] else { return nil }
         return try text(value, of: name)

@@ -6,12 +6,19 @@ protocol DestinationKind {
     var summary: String { get }
     /// Waiting for more messages pays only where a batch is one request.
     var defaultBatch: SinkDefinition.Batch { get }
+    /// Where a node connects to.
+    var addresses: [RemoteAddress] { get }
+    /// A risk of the definition that does not forbid it.
+    var warning: String? { get }
+
     /// What would be sent for a message.
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member]
 }
 
 extension DestinationKind {
     static var batchDelay: Duration { .milliseconds(10) }
+    var addresses: [RemoteAddress] { [] }
+    var warning: String? { nil }
 }
 
 extension SinkMessage {

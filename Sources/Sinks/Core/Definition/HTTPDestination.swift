@@ -23,7 +23,8 @@ package struct HTTPDestination: Sendable {
     package let method: String
     let format: Format
     /// For one message. Nil for the standard JSON object, or the payload with `single`.
-    let body: Template?
+    let body: BodyTemplate?
+    let rows: RowList?
     /// Includes the content type.
     let headers: [(name: String, value: Template)]
     package let tls: RemoteTLS?
@@ -39,11 +40,16 @@ package struct HTTPDestination: Sendable {
             "http",
             [
                 "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
-                "basicAuthFile", "headersFile", "secretFile", "timeout",
+                "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach",
             ])
-        (origin, url) = try reader.required("url", example: "https://example.org/in", Self.url)
+        let target = try reader.required("url", example: "https://example.org/in", Self.url)
+        (origin, url) = target
+        rows = try reader.value("forEach", RowList.init)
+        let hasRows = rows != nil
         method = try reader.choice("method", ["POST", "PUT", "PATCH"]) ?? "POST"
-        let isJSON = try reader.value("body", Template.init)?.looksLikeJSON
+        let isJSON = try reader.value("body") { text throws(DefinitionError) in
+            try Template(text, allowsItems: hasRows).looksLikeJSON
+        }
         let chosen = try reader.choice("format", ["json", "lines", "single"]).flatMap(Format.init)
         let format = chosen ?? (isJSON == false ? .lines : .json)
         self.format = format
@@ -52,7 +58,15 @@ package struct HTTPDestination: Sendable {
         let standard = try Template(Self.contentType(format, isJSON: isJSON))
         headers = type == nil ? given + [("Content-Type", standard)] : given
         body = try reader.value("body") { text throws(DefinitionError) in
-            try Self.body(text, format, contentType: String(lossy: type?.start ?? []).lowercased())
+            guard !text.trimmed.isEmpty else { throw DefinitionError("is empty", "remove it") }
+            return try BodyTemplate(
+                Template(format == .single ? text : text.trimmed, allowsItems: hasRows), format,
+                type: String(lossy: type?.start ?? []).lowercased(),
+                url: String(lossy: target.1.sample("")).lowercased())
+        }
+        if hasRows, body == nil || format == .single {
+            throw reader.error(
+                "forEach", "needs a body, and the format json or lines", "add or change them")
         }
         tls = try RemoteTLS(in: reader)
         proxy = try reader.value("proxy") { text throws(DefinitionError) in
@@ -141,27 +155,18 @@ package struct HTTPDestination: Sendable {
         case .single: isJSON == true ? "application/json" : "application/octet-stream"
         }
     }
-
-    private static func body(
-        _ text: String, _ format: Format, contentType: String
-    ) throws(DefinitionError) -> Template {
-        guard !text.trimmed.isEmpty else { throw DefinitionError("is empty", "remove it") }
-        let template = try Template(format == .single ? text : text.trimmed)
-        if format == .json || template.looksLikeJSON || contentType.contains("json") {
-            return try template.asJSON(perLine: format == .lines)
-        }
-        if format == .lines {
-            return template.isSingleField
-                ? template.escaping(.wholeLine) : try template.asLineProtocol()
-        }
-        let isForm = contentType.contains("urlencoded") && !template.isSingleField
-        return isForm ? template.escaping(.query) : template
-    }
 }
 
 extension HTTPDestination: DestinationKind {
     static let field = "http"
     var summary: String { origin }
+    var warning: String? { body?.warning }
+
+    var addresses: [RemoteAddress] {
+        let authority = String(origin.split(separator: "/").last ?? "")
+        let own = try? RemoteAddress(authority, defaultPort: origin.hasPrefix("https") ? 443 : 80)
+        return (proxy ?? own).map { [$0] } ?? []
+    }
     var defaultBatch: SinkDefinition.Batch {
         .init(delay: format == .single ? .zero : Self.batchDelay)
     }

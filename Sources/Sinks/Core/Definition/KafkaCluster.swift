@@ -4,6 +4,13 @@ package struct KafkaCluster: Sendable {
 
     /// The bootstrap servers, separated by commas.
     package let servers: String
+
+    var addresses: [RemoteAddress] {
+        servers.split(separator: ",").compactMap {
+            try? RemoteAddress(String($0), defaultPort: 9092)
+        }
+    }
+
     package let tls: RemoteTLS?
     package let sasl: (mechanism: String, user: String, password: SecretFolder.File)?
     package let timeout: Duration
@@ -36,7 +43,7 @@ package struct KafkaCluster: Sendable {
         guard text.isWord(orHas: "._-"), text.utf8.count <= 249, text != ".", text != ".." else {
             throw DefinitionError(
                 "is not a valid name in Kafka",
-                "use 1 to 249 letters, digits, '.', '_' and '-', without placeholders")
+                "use 1 to 249 letters, digits, '.', '_' and '-'")
         }
         return text
     }

@@ -1,8 +1,10 @@
 /// The `kafka` of a sink.
 package struct KafkaDestination: Sendable {
     package let cluster: KafkaCluster
-    /// Not a template: a publisher could otherwise block the sink by naming a missing topic.
+    /// As it was written.
     package let topic: String
+    /// Nil if the topic is fixed.
+    private let topicTemplate: Template?
     private let key: Template?
     private let value: Template?
     package let compression: String
@@ -13,7 +15,12 @@ package struct KafkaDestination: Sendable {
             "kafka",
             KafkaCluster.fields + ["topic", "key", "value", "compression", "maximumRecordSize"])
         cluster = try KafkaCluster(reader)
-        topic = try reader.required("topic", example: "telemetry", KafkaCluster.name)
+        (topic, topicTemplate) = try reader.required("topic", example: "telemetry") {
+            text throws(DefinitionError) in
+            let template = try Template(text)
+            _ = try KafkaCluster.name(String(lossy: template.sample("x")))
+            return (text, template.isConstant ? nil : template)
+        }
         key = try reader.value("key", Template.payload)
         value = try reader.value("value", Template.payload)
         compression =
@@ -22,20 +29,34 @@ package struct KafkaDestination: Sendable {
             try reader.size("maximumRecordSize", in: (1 << 10)...(256 << 20)) ?? 1 << 20
     }
 
+    package var hasVaryingTopic: Bool { topicTemplate != nil }
+
+    package func topic(for message: SinkMessage) throws(TemplateError) -> String {
+        guard let topicTemplate else { return topic }
+        var fields = MessageFields(message)
+        let text = String(lossy: try topicTemplate.render(&fields))
+        // Kafka's own topics begin with two underscores.
+        guard let name = try? KafkaCluster.name(text), !name.hasPrefix("__") else {
+            throw TemplateError("\(topic) does not give a valid name for a Kafka topic")
+        }
+        return name
+    }
+
     package func record(
         for message: SinkMessage
     ) throws(TemplateError) -> (key: [UInt8]?, value: [UInt8]) {
         if key == nil, value == nil { return (message.topic, message.payload) }
         var fields = MessageFields(message)
-        return (
-            key == nil ? message.topic : try key?.renderNullable(&fields),
-            try value?.render(&fields) ?? message.payload
-        )
+        let bytes = try value?.render(&fields) ?? message.payload
+        try fields.checkResult()
+        return (key == nil ? message.topic : try key?.renderNullable(&fields), bytes)
     }
 }
 
 extension KafkaDestination: DestinationKind {
     static let field = "kafka"
+
+    var addresses: [RemoteAddress] { cluster.addresses }
     var summary: String { "\(cluster.servers)/\(topic)" }
     /// librdkafka divides a batch into requests itself, so a large one only saves waiting for the
     /// last of them.
@@ -46,7 +67,7 @@ extension KafkaDestination: DestinationKind {
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
         let record = try record(for: message)
         return [
-            ("topic", topic.quotedForJSON), JSONText.member("key", record.key),
+            ("topic", try topic(for: message).quotedForJSON), JSONText.member("key", record.key),
             JSONText.member("value", record.value),
         ]
     }

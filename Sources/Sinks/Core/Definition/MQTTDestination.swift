@@ -14,10 +14,16 @@ package struct MQTTDestination: Sendable {
     package let maximumPacketSize: Int
     package let maximumQoS: QoS
     package let messagesPerSecond: Int?
+    /// Whether the retained messages are sent again when the remote broker has no session.
+    package let resendsRetained: Bool
+    /// With `mappings`, the bridge accepts its own messages from a broker that cannot hold them
+    /// back.
+    private let allowsEcho: Bool
 
     init(in sink: DefinitionReader, topics: [String]) throws(DefinitionError) {
         let own = [
             "inbound", "receiveMaximum", "maximumPacketSize", "maximumQoS", "messagesPerSecond",
+            "resendRetained",
         ]
         let reader = try sink.object(
             "mqtt", RemoteBroker.fields + BridgedTopics.fields + Republish.fields + own)
@@ -34,8 +40,10 @@ package struct MQTTDestination: Sendable {
             let filters = try back.list("topics", example: "commands/#", TopicText.filter)
             inbound = try BridgedTopics(filters, .inbound, back)
         } else {
-            inbound = nil
+            inbound = try BridgedTopics(mappingsOf: reader, .inbound)
         }
+        resendsRetained = try reader.flag("resendRetained") ?? false
+        allowsEcho = reader["mappings"] != nil && !remote.triesBridgeFlag
         if !remote.mayUseVersion5, !remote.triesBridgeFlag, needsNoLocal {
             throw reader.error(
                 "inbound.topics", "overlap the topics that are sent, so messages would come back",
@@ -45,13 +53,18 @@ package struct MQTTDestination: Sendable {
 
     /// Whether the bridge may subscribe to what it sends.
     package var needsNoLocal: Bool {
-        inbound.map { !shape.keepsTopic || outbound.feeds($0) } ?? false
+        !allowsEcho && inbound.map { !shape.keepsTopic || outbound.feeds($0) } ?? false
     }
+
+    /// Whether no template changes the topic or the payload.
+    package var keepsMessages: Bool { shape.keepsTopic && shape.keepsPayload }
 
     /// The message as the remote broker gets it.
     package func outgoing(_ message: SinkMessage) throws(TemplateError) -> SinkMessage {
         var result = try shape.reshape(message)
-        result.topic = outbound.translate(result.topic)
+        let mapping = outbound.mapping(for: message.topic)
+        result.topic = mapping.translate(result.topic)
+        result.qos = mapping.qos.map { min($0, message.qos) } ?? .atLeastOnce
         if result.topic != message.topic, let problem = TopicText.problem(name: result.topic) {
             throw TemplateError("the remote topic " + problem)
         }
@@ -62,6 +75,7 @@ package struct MQTTDestination: Sendable {
 extension MQTTDestination: DestinationKind {
     static let field = "mqtt"
     var summary: String { remote.address.description }
+    var addresses: [RemoteAddress] { [remote.address] }
     var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {

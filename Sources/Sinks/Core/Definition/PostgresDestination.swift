@@ -15,7 +15,7 @@ package struct PostgresDestination: Sendable {
             "postgres",
             [
                 "address", "database", "user", "passwordFile", "tls", "table", "columns",
-                "statement", "progressTable", "timeout",
+                "statement", "progressTable", "timeout", "forEach",
             ])
         address = try reader.required("address", example: "db.example.org:5432") {
             text throws(DefinitionError) in try RemoteAddress(text, defaultPort: 5432)
@@ -26,13 +26,17 @@ package struct PostgresDestination: Sendable {
         tls = try RemoteTLS(in: reader, extras: ["serverName"])
         progressTable = try reader.value("progressTable", SQLStatement.table)
         timeout = try reader.timeout()
+        let rows = try reader.value("forEach", RowList.init)
         if try reader.one(of: ["table", "statement"]) == "table" {
             statement = try SQLStatement(
                 insertingInto: reader.required("table", example: "messages", SQLStatement.table),
-                columns: reader.object("columns", nil))
+                columns: reader.object("columns", nil), rows: rows)
         } else {
             try reader.refuse(["columns"], with: "statement")
-            statement = try reader.required("statement", example: "INSERT …", SQLStatement.init)
+            statement = try reader.required("statement", example: "INSERT …") {
+                text throws(DefinitionError) in
+                try SQLStatement(text, rows: rows)
+            }
         }
     }
 }
@@ -40,13 +44,16 @@ package struct PostgresDestination: Sendable {
 extension PostgresDestination: DestinationKind {
     static let field = "postgres"
     var summary: String { "\(address)/\(database)" }
+    var addresses: [RemoteAddress] { [address] }
     var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
-        let values = try statement.values(for: message).enumerated()
+        let rows = try statement.values(for: message).map { row in
+            JSONText.object(row.enumerated().map { JSONText.member("$\($0 + 1)", $1) })
+        }
         return [
             ("statement", statement.text.quotedForJSON),
-            ("parameters", JSONText.object(values.map { JSONText.member("$\($0 + 1)", $1) })),
+            ("parameters", rows.first), ("rows", rows.count == 1 ? nil : JSONText.array(rows)),
         ]
     }
 }

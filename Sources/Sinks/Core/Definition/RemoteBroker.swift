@@ -4,7 +4,7 @@ import MQTT
 package struct RemoteBroker: Sendable {
     static let fields = [
         "address", "version", "clientID", "user", "passwordFile", "tls", "keepAlive", "bridgeFlag",
-        "timeout",
+        "timeout", "mappings", "cleanSession", "stateTopic", "remoteStateTopic",
     ]
 
     package let address: RemoteAddress
@@ -18,6 +18,11 @@ package struct RemoteBroker: Sendable {
     /// Whether a bridge that subscribes with MQTT 3.1.1 tries mosquitto's bridge flag.
     package let triesBridgeFlag: Bool
     package let timeout: Duration
+    /// Nil for a session that is persistent exactly if the bridge subscribes.
+    package let cleanSession: Bool?
+    /// Where the bridge keeps 1 while it is connected, and otherwise 0.
+    package let stateTopic: StateTopic?
+    package let remoteStateTopic: StateTopic?
 
     init(_ reader: DefinitionReader) throws(DefinitionError) {
         tls = try RemoteTLS(in: reader, extras: ["serverName", "alpn"])
@@ -35,6 +40,9 @@ package struct RemoteBroker: Sendable {
             try reader.duration("keepAlive", in: .seconds(1) ... .seconds(65_535)) ?? .seconds(60)
         triesBridgeFlag = try reader.flag("bridgeFlag") ?? true
         timeout = try reader.timeout()
+        cleanSession = try reader.flag("cleanSession")
+        stateTopic = try reader.value("stateTopic", StateTopic.init)
+        remoteStateTopic = try reader.value("remoteStateTopic", StateTopic.init)
         if clientID == "" {
             throw reader.error("clientID", "is empty", "remove it, or write an ID")
         }

@@ -18,6 +18,7 @@ package struct Republish: Sendable {
     }
 
     var keepsTopic: Bool { topic == nil }
+    package var keepsPayload: Bool { payload == nil }
 
     /// The result has a topic that a client may publish to.
     package func apply(to message: SinkMessage) throws(TemplateError) -> SinkMessage {
@@ -36,6 +37,7 @@ package struct Republish: Sendable {
         var fields = MessageFields(message)
         if let topic { result.topic = try topic.render(&fields) }
         if let payload { result.replacePayload(with: try payload.render(&fields)) }
+        if payload != nil { try fields.checkResult() }
         return result
     }
 }

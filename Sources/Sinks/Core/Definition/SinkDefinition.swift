@@ -38,6 +38,8 @@ package struct SinkDefinition: Sendable {
     package let queueBytes: Int?
     package let whenFull: WhenFull
     package let deadLetters: QueueLimit
+    /// The refusals in a row that become dead letters before the sink blocks. 0 means all.
+    package let blockAfter: Int
     package let batch: Batch
     /// Whether a new filter also queues the retained messages that it matches.
     package let replaysRetained: Bool
@@ -55,11 +57,13 @@ package struct SinkDefinition: Sendable {
         self.name = name
         self.json = reader.json
         tenant = try reader.value("tenant", DefinitionReader.name) ?? .standard
-        topics = try reader.list("topics", example: "devices/#", TopicText.filter)
+        topics = try BridgedTopics.filters(.outbound, of: reader, example: "devices/#")
         partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
         let queue = try QueueLimit(reader)
         (queueBytes, whenFull) = (queue.queueBytes, queue.whenFull)
-        deadLetters = try QueueLimit(reader.object("deadLetters", QueueLimit.fields))
+        let letters = try reader.object("deadLetters", QueueLimit.fields + ["blockAfter"])
+        deadLetters = try QueueLimit(letters)
+        blockAfter = try letters.number("blockAfter", in: 0...1_000_000_000) ?? 10
         replaysRetained = try reader.flag("retained") ?? false
         condition = try reader.value("where", Condition.init)
         destination = try SinkDestination(reader, topics: topics)

@@ -45,6 +45,8 @@ package indirect enum SinkDestination: Sendable {
 
     package var kind: String { type(of: described).field }
     package var summary: String { described.summary }
+    package var addresses: [RemoteAddress] { described.addresses }
+    package var warning: String? { described.warning }
     var defaultBatch: SinkDefinition.Batch { described.defaultBatch }
 }
 

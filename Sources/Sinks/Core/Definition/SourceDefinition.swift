@@ -15,6 +15,13 @@ package struct SourceDefinition: Sendable {
             }
         }
 
+        package var addresses: [RemoteAddress] {
+            switch self {
+            case .mqtt(let remote, _): [remote.address]
+            case .kafka(let kafka): kafka.cluster.addresses
+            }
+        }
+
         package var summary: String {
             switch self {
             case .mqtt(let remote, _): remote.address.description
@@ -48,8 +55,13 @@ package struct SourceDefinition: Sendable {
             topics = try reader.list("topics", example: "commands", KafkaCluster.name)
             origin = .kafka(try KafkaOrigin(in: reader))
         } else {
-            topics = try reader.list("topics", example: "commands/#", TopicText.filter)
+            topics = try BridgedTopics.filters(.inbound, of: reader, example: "commands/#")
             let mqtt = try reader.object("mqtt", RemoteBroker.fields + BridgedTopics.fields)
+            guard try BridgedTopics(mappingsOf: mqtt, .outbound) == nil else {
+                throw mqtt.error(
+                    "mappings", "send messages, and a source only receives",
+                    "use direction: in, or define a sink")
+            }
             origin = .mqtt(try RemoteBroker(mqtt), try BridgedTopics(topics, .inbound, mqtt))
         }
     }

@@ -40,13 +40,12 @@ package struct MosquittoBridges: Sendable {
         }
         var names: Set<String> = []
         for var connection in connections {
-            for definition in try connection.translate() {
-                guard names.insert(definition.name).inserted else {
-                    throw connection.header.error(
-                        "repeats the name \(definition.name)", "rename it")
-                }
-                definitions.append(definition)
+            let definition = try connection.translate()
+            guard names.insert(definition.name).inserted else {
+                throw connection.header.error(
+                    "repeats the name \(definition.name)", "rename it")
             }
+            definitions.append(definition)
             remarks += connection.notes
         }
         notes = remarks.sorted { $0.line ?? 0 < $1.line ?? 0 }.map(\.description)

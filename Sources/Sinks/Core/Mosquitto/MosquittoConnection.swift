@@ -3,18 +3,14 @@ import Policy
 /// One `connection` section of a mosquitto.conf. Translating takes the options that it carries
 /// over, and every option that is left gets a note.
 struct MosquittoConnection {
-    /// Topic lines with the same prefixes. Never empty.
-    private typealias Group = [MosquittoTopic]
-
-    private static let topicsMax = 1_024
+    private static let topicsMax = DefinitionReader.itemsMax
     private static let aliases = [
         "addresses": "address", "clientid": "remote_clientid", "username": "remote_username",
         "password": "remote_password",
     ]
     /// What Apus does instead, by the start of an option's name.
     private static let replacements: KeyValuePairs<[String], String> = [
-        ["cleansession", "local_cleansession"]: "both sides always keep their queues",
-        ["notification"]: "see the bridge's state with: apus ctl sinks list",
+        ["local_cleansession"]: "the bridge always keeps what it has yet to send",
         ["local_"]: "a bridge needs no local login; set its tenant instead",
         ["start_type", "idle_timeout", "threshold"]: "the bridge stays connected unless paused",
         ["restart_timeout"]: "retries back off from 250 ms to 30 s",
@@ -64,9 +60,9 @@ struct MosquittoConnection {
         }
     }
 
-    mutating func translate() throws(PolicyFileError) -> [MosquittoBridges.Definition] {
+    mutating func translate() throws(PolicyFileError) -> MosquittoBridges.Definition {
         guard !topics.isEmpty else { throw header.error("has no topic", "add: topic PATTERN out") }
-        let remote = try takeRemote()
+        let remote = try takeRemote() + takeSession()
         let limits: [JSONText.Member] = [
             ("retain", try takeFlag("bridge_outgoing_retain") == false ? "false" : nil),
             (
@@ -74,108 +70,48 @@ struct MosquittoConnection {
                 take("bridge_max_packet_size").flatMap { $0 == "0" ? nil : $0.quotedForJSON }
             ),
         ]
-        let clientID = take("remote_clientid")
-        let pairs = pairs()
         if options["bridge_insecure"]?.value == "false" { options["bridge_insecure"] = nil }
-        if pairs.count > 1 {
-            try checkOverlaps(pairs)
-            notes.append(
-                header.error(
-                    "has several prefixes in one direction, and becomes \(pairs.count) connections",
-                    "the further names and client IDs end in -2, -3 and so on"))
-        }
         for (option, entry) in options {
             let known = Self.replacements.first { $0.key.contains(where: option.hasPrefix) }
             notes.append(
                 entry.line.error(
                     "\(option) is not carried over", known?.value ?? "a bridge has no such option"))
         }
-        return try pairs.enumerated().map { index, pair throws(PolicyFileError) in
-            let suffix = index == 0 ? "" : "-\(index + 1)"
-            let id: JSONText.Member = ("clientID", clientID.map { ($0 + suffix).quotedForJSON })
-            return try definition(
-                name + suffix, out: pair.out, in: pair.in,
-                mqtt: remote + [id] + (pair.out == nil ? [] : limits))
-        }
+        return try definition(remote, sending: limits + [("resendRetained", "true")])
     }
 
-    /// Groups with equal prefixes share a connection, because only that keeps `both` from looping.
-    private func pairs() -> [(out: Group?, in: Group?)] {
-        var inbound = Self.groups(topics.filter(\.comesIn))
-        var pairs: [(out: Group?, in: Group?)] = Self.groups(topics.filter(\.goesOut)).map { out in
-            (
-                out,
-                inbound.firstIndex { $0[0].hasPrefixes(of: out[0]) }.map { inbound.remove(at: $0) }
-            )
-        }
-        for index in pairs.indices where pairs[index].in == nil && !inbound.isEmpty {
-            pairs[index].in = inbound.removeFirst()
-        }
-        return pairs + inbound.map { (nil, $0) }
+    private mutating func takeSession() throws(PolicyFileError) -> [JSONText.Member] {
+        let given = take("notification_topic") ?? StateTopic.standard
+        let state = try takeFlag("notifications") == false ? nil : given.quotedForJSON
+        let isLocal = try takeFlag("notifications_local_only") == true
+        return [
+            ("clientID", take("remote_clientid")?.quotedForJSON),
+            ("cleanSession", "\(try takeFlag("cleansession") ?? false)"),
+            ("stateTopic", state), ("remoteStateTopic", isLocal ? nil : state),
+        ]
     }
 
-    /// One connection neither repeats a message nor gets it back, but several do.
-    private mutating func checkOverlaps(_ pairs: [(out: Group?, in: Group?)])
-        throws(PolicyFileError)
+    private func definition(_ remote: [JSONText.Member], sending: [JSONText.Member])
+        throws(PolicyFileError) -> MosquittoBridges.Definition
     {
-        let remedy = "change the patterns or prefixes so that the lines do not overlap"
-        for (index, pair) in pairs.enumerated() {
-            let others = pairs[..<index] + pairs[(index + 1)...]
-            let (sent, received) = (others.flatMap { $0.out ?? [] }, others.flatMap { $0.in ?? [] })
-            for topic in pair.in ?? [] {
-                let returns = sent.contains(where: topic.overlapsRemotely)
-                let leaves = sent.contains(where: topic.overlapsLocally)
-                guard !returns || !leaves else {
-                    throw topic.line.error("would loop with a line that has other prefixes", remedy)
-                }
-                guard returns || leaves || received.contains(where: topic.overlapsRemotely) else {
-                    continue
-                }
-                notes.append(topic.line.error("makes some messages cross twice", remedy))
-            }
-            for topic in pair.out ?? [] where sent.contains(where: topic.overlapsLocally) {
-                notes.append(topic.line.error("sends messages that another line sends too", remedy))
-            }
-        }
-    }
-
-    private static func groups(_ topics: [MosquittoTopic]) -> [Group] {
-        topics.reduce(into: []) { groups, topic in
-            if let index = groups.firstIndex(where: { $0[0].hasPrefixes(of: topic) }) {
-                groups[index].append(topic)
-            } else {
-                groups.append([topic])
-            }
-        }
-    }
-
-    private func definition(
-        _ name: String, out: Group?, in inbound: Group?, mqtt: [JSONText.Member]
-    ) throws(PolicyFileError) -> MosquittoBridges.Definition {
-        let remoteTopics: JSONText.Member = (
-            "topics", inbound.map { JSONText.array($0.map(\.remoteFilter.quotedForJSON)) }
-        )
-        var members = [remoteTopics]
-        var mqtt = mqtt + ((out ?? inbound)?[0].prefixes ?? [])
-        if let out {
-            // mosquitto sends the retained messages when a bridge first connects.
-            members = [
-                ("topics", JSONText.array(out.map(\.localFilter.quotedForJSON))),
-                ("retained", "true"),
-            ]
-            mqtt.append(
-                ("inbound", inbound.map { JSONText.object([remoteTopics] + $0[0].prefixes) }))
-        }
-        let json = Array(JSONText.object(members + [("mqtt", JSONText.object(mqtt))]).utf8)
+        let isSource = !topics.contains(where: \.goesOut)
+        // mosquitto renames a topic by the first matching line that has a prefix.
+        let ordered = topics.filter { !$0.prefixes.isEmpty } + topics.filter(\.prefixes.isEmpty)
+        let filters =
+            isSource ? topics.map(\.remoteFilter) : topics.filter(\.goesOut).map(\.localFilter)
+        let mappings: JSONText.Member = ("mappings", JSONText.array(ordered.map(\.mapping)))
+        let members: [JSONText.Member] = [
+            ("topics", JSONText.array(filters.map(\.quotedForJSON))),
+            ("retained", isSource ? nil : "true"),
+            ("mqtt", JSONText.object(remote + (isSource ? [] : sending) + [mappings])),
+        ]
+        let json = Array(JSONText.object(members).utf8)
         do throws(DefinitionError) {
-            return out == nil
+            return isSource
                 ? (true, name, try SourceDefinition(name: name, json: json).json)
                 : (false, name, try SinkDefinition(name: name, json: json).json)
         } catch {
-            let remedy =
-                error.remedy == MQTTDestination.overlapRemedy
-                ? "set try_private true or bridge_protocol_version mqttv50" : error.remedy
-            throw header.error("cannot be imported: \(error.field) \(error.problem)", remedy)
+            throw header.error("cannot be imported: \(error.field) \(error.problem)", error.remedy)
         }
     }
 
@@ -186,7 +122,7 @@ struct MosquittoConnection {
             "write it to the file \(passwordFile) in sinks.secretsDirectory on every node")
         return [
             ("address", try takeAddress().quotedForJSON),
-            ("version", try takeVersion()?.quotedForJSON),
+            ("version", try takeVersion().quotedForJSON),
             ("user", take("remote_username")?.quotedForJSON),
             ("passwordFile", password == nil ? nil : passwordFile.quotedForJSON),
             ("keepAlive", take("keepalive_interval").map { ($0 + "s").quotedForJSON }),
@@ -216,9 +152,9 @@ struct MosquittoConnection {
         }
     }
 
-    private mutating func takeVersion() throws(PolicyFileError) -> String? {
+    private mutating func takeVersion() throws(PolicyFileError) -> String {
         guard let (value, line) = options.removeValue(forKey: "bridge_protocol_version") else {
-            return nil
+            return "3.1.1"
         }
         switch Self.split(value).name {
         case "mqttv50": return "5"

@@ -2,9 +2,9 @@ import Policy
 
 /// A line `topic PATTERN [DIRECTION [QOS [LOCAL-PREFIX [REMOTE-PREFIX]]]]` of a mosquitto bridge.
 struct MosquittoTopic {
-    let line: TextLine
-    let goesOut: Bool
-    let comesIn: Bool
+    private let pattern: String
+    private let direction: String
+    var goesOut: Bool { direction != "in" }
     let qos: String
     let localPrefix: String
     let remotePrefix: String
@@ -32,8 +32,7 @@ struct MosquittoTopic {
         guard ["out", "in", "both"].contains(direction), ["0", "1", "2"].contains(words[2]) else {
             throw line.error("has an invalid direction or QoS", remedy)
         }
-        self.line = line
-        (goesOut, comesIn) = (direction != "in", direction != "out")
+        (pattern, self.direction) = (words[0], direction)
         (qos, localPrefix, remotePrefix) = (words[2], words[3], words[4])
         do throws(DefinitionError) {
             localFilter = try TopicText.filter(words[3] + words[0])
@@ -48,15 +47,12 @@ struct MosquittoTopic {
             .map { ($0, $1.quotedForJSON) }
     }
 
-    func overlapsLocally(_ other: MosquittoTopic) -> Bool {
-        TopicText.overlap(Array(localFilter.utf8), Array(other.localFilter.utf8))
-    }
-
-    func overlapsRemotely(_ other: MosquittoTopic) -> Bool {
-        TopicText.overlap(Array(remoteFilter.utf8), Array(other.remoteFilter.utf8))
-    }
-
-    func hasPrefixes(of other: MosquittoTopic) -> Bool {
-        localPrefix == other.localPrefix && remotePrefix == other.remotePrefix
+    /// The line as an element of `mqtt.mappings`.
+    var mapping: String {
+        let own: [JSONText.Member] = [
+            ("topic", pattern.quotedForJSON), ("direction", direction.quotedForJSON),
+            ("qos", qos == "0" ? "0" : "1"),
+        ]
+        return JSONText.object(own + prefixes)
     }
 }

@@ -11,6 +11,15 @@ enum Escaping: Sendable {
     case header, topicLevel, wholeLine
     /// The places in InfluxDB's line protocol. Tags and field keys are `lineName`.
     case measurement, lineName, lineValue, lineString
+    /// A whole field of CSV, a part of a quoted one, and a part of one without quotes.
+    case csvField, csvQuoted, csvPart
+    case tabSeparated
+    /// Text or an attribute's value, and the inside of CDATA.
+    case xml, xmlData
+    /// A name in XML or in Prometheus's format, and that format's other places.
+    case identifier, labelValue, sampleValue
+
+    static let csvDelimiters = Array(",;\t\r\n".utf8)
 
     /// What is wrong with a value that `write` refuses.
     var requirement: String {
@@ -18,7 +27,11 @@ enum Escaping: Sendable {
         case .verbatim, .query: "cannot be written"
         case .jsonValue, .jsonString: "is not UTF-8 text; use ${payloadBase64} for binary payloads"
         case .url: "is empty, '.' or '..', which would change the URL's path"
-        case .header: "must be text without control characters"
+        case .header, .xml, .xmlData: "must be text without control characters"
+        case .csvField, .csvQuoted, .tabSeparated, .labelValue: "must be text"
+        case .csvPart: "has a separator or a quote; put double quotes around the field"
+        case .identifier: "must be a name of letters, digits and '_'"
+        case .sampleValue: "must be a number, true or false"
         case .topicLevel: "must be one topic level, without '/'"
         case .wholeLine, .lineString: "must be text without line breaks"
         case .measurement: "must be a name without backslashes, control characters or a leading #"
@@ -29,13 +42,30 @@ enum Escaping: Sendable {
 
     /// Returns false if the destination's syntax cannot express the value.
     func write(_ value: FieldValue, to writer: inout ByteWriter) -> Bool {
-        let isTyped = value.kind == .opaque && (self == .jsonValue || self == .lineValue)
+        let isTyped =
+            value.kind == .opaque
+            && (self == .jsonValue || self == .lineValue || self == .sampleValue)
         let value = isTyped ? FieldValue(json: value.bytes) ?? value : value
+        if let text = value.kind == .null ? nullText : nil {
+            writer.append(ascii: text)
+            return true
+        }
         return value.bytes.withUnsafeBytes { bytes in
             guard accepts(value, bytes) else { return false }
             write(bytes, isString: value.kind == .text || value.kind == .opaque, to: &writer)
             return true
         }
+    }
+
+    /// How the syntax writes a missing value, if it has a way.
+    private var nullText: StaticString? {
+        self == .tabSeparated ? "\\N" : self == .csvField || self == .csvQuoted ? "" : nil
+    }
+
+    private static func needsCSVQuotes(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        // ClickHouse also takes single quotes, and trims spaces.
+        bytes.contains { csvDelimiters.contains($0) || "\"'\\".utf8.contains($0) }
+            || bytes.first?.scalar == " " || bytes.last?.scalar == " "
     }
 
     private func accepts(_ value: FieldValue, _ bytes: UnsafeRawBufferPointer) -> Bool {
@@ -50,14 +80,39 @@ enum Escaping: Sendable {
         // InfluxDB's versions disagree about backslashes outside quotes.
         case .lineName:
             !bytes.isEmpty && bytes.passes(.text.strict) && !bytes.contains { $0.scalar == "\\" }
-        case .lineValue: value.kind == .flag || value.isNumeric
+        case .lineValue, .sampleValue: value.kind == .flag || value.isNumeric
+        case .csvField, .csvQuoted, .tabSeparated, .labelValue: bytes.isText
+        case .csvPart: bytes.isText && !Self.needsCSVQuotes(bytes)
+        case .xml, .xmlData:
+            bytes.isText && !bytes.contains { $0 < 0x20 && !"\t\r\n".utf8.contains($0) }
+        case .identifier: String(lossy: bytes).isWord(orHas: "_")
         }
     }
 
     private func write(_ bytes: UnsafeRawBufferPointer, isString: Bool, to writer: inout ByteWriter)
     {
         switch self {
-        case .verbatim, .header, .topicLevel, .wholeLine, .lineValue: writer.append(bytes)
+        case .verbatim, .header, .topicLevel, .wholeLine, .lineValue, .csvPart, .identifier:
+            writer.append(bytes)
+        case .csvField where !Self.needsCSVQuotes(bytes): writer.append(bytes)
+        case .csvField:
+            writer.append(ascii: "\"")
+            Self.csvQuoted.write(bytes, isString: true, to: &writer)
+            writer.append(ascii: "\"")
+        case .csvQuoted: Self.write(bytes, replacing: ["\"": "\"\""], to: &writer)
+        case .tabSeparated:
+            Self.write(
+                bytes, replacing: ["\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"], to: &writer
+            )
+        case .xml: Self.write(bytes, replacing: Self.entities, to: &writer)
+        // Neither character can then complete the `]]>` that ends the section.
+        case .xmlData:
+            Self.write(bytes, replacing: [">": "]]><![CDATA[>", "]": "]]]><![CDATA["], to: &writer)
+        case .labelValue:
+            Self.write(bytes, replacing: ["\\": "\\\\", "\"": "\\\"", "\n": "\\n"], to: &writer)
+        case .sampleValue where bytes.first?.scalar == "t": writer.append(ascii: "1")
+        case .sampleValue where bytes.first?.scalar == "f": writer.append(ascii: "0")
+        case .sampleValue: writer.append(bytes)
         case .jsonString: writer.append(escapedForJSON: bytes)
         case .jsonValue where isString:
             writer.append(ascii: "\"")
@@ -85,6 +140,24 @@ enum Escaping: Sendable {
         for byte in bytes {
             if !byte.isLetterOrDigit, special.utf8.contains(byte) { writer.append(ascii: "\\") }
             writer.append(byte)
+        }
+    }
+
+    private static let entities: KeyValuePairs<Unicode.Scalar, StaticString> = [
+        "&": "&amp;", "<": "&lt;", ">": "&gt;", "\"": "&quot;", "'": "&apos;", "\n": "&#10;",
+        "\r": "&#13;", "\t": "&#9;",
+    ]
+
+    private static func write(
+        _ bytes: UnsafeRawBufferPointer,
+        replacing table: KeyValuePairs<Unicode.Scalar, StaticString>, to writer: inout ByteWriter
+    ) {
+        for byte in bytes {
+            if let pair = table.first(where: { $0.key == byte.scalar }) {
+                writer.append(ascii: pair.value)
+            } else {
+                writer.append(byte)
+            }
         }
     }
 }

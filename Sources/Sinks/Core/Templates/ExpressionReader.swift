@@ -5,7 +5,12 @@ import Policy
 struct ExpressionReader {
     private(set) var rest: ArraySlice<UInt8>
 
-    init(_ text: ArraySlice<UInt8>) { rest = text }
+    /// Whether the definition has `forEach`.
+    private let allowsItems: Bool
+
+    init(_ text: ArraySlice<UInt8>, allowsItems: Bool = false) {
+        (rest, self.allowsItems) = (text, allowsItems)
+    }
 
     var isAtEnd: Bool { rest.allSatisfy(\.isBlank) }
 
@@ -46,6 +51,15 @@ struct ExpressionReader {
         return FieldValue(json: rest.prefix(count))
     }
 
+    /// Takes a name, which may be empty, if an opening parenthesis follows it.
+    mutating func callName() -> String? {
+        rest = rest.drop(while: \.isBlank)
+        let name = nextWord
+        guard rest.dropFirst(name.count).first?.scalar == "(" else { return nil }
+        rest.removeFirst(name.count + 1)
+        return String(lossy: name)
+    }
+
     mutating func field() throws(DefinitionError) -> MessageField {
         let name = String(lossy: try word("a field, such as topic or payload.temperature,"))
         if name == "topic", take("[") {
@@ -59,7 +73,13 @@ struct ExpressionReader {
             return .userProperty(name)
         }
         var path: [MessageField.Step] = []
-        while name == "payload", let step = try step() { path.append(step) }
+        while name == "payload" || name == "item", let step = try step() { path.append(step) }
+        if name == "item" || name == "index" {
+            guard allowsItems else {
+                throw DefinitionError("uses \(name)", "add forEach, or use a field of the message")
+            }
+            return name == "item" ? .item(path) : .index
+        }
         if !path.isEmpty { return .json(path) }
         if let known = MessageField.named.first(where: { $0.key == name }) { return known.value }
         let names = MessageField.named.map(\.key) + ["topic[N]", "payload.NAME", "property.NAME"]

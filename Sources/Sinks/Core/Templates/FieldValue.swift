@@ -53,6 +53,15 @@ struct FieldValue: Sendable {
         return all
     }
 
+    var childCount: Int {
+        var count = 0
+        forEachChild { _, _ in count += 1 }
+        return count
+    }
+
+    /// A payload as the JSON value that it holds. Any other value is itself.
+    var parsed: FieldValue? { kind == .opaque ? FieldValue(json: bytes) : self }
+
     /// The value as JSON without white space.
     var compact: String {
         switch kind {

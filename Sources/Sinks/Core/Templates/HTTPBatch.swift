@@ -12,6 +12,8 @@ package struct HTTPBatch: ~Copyable {
     private var body = ByteWriter(capacity: 4_096)
     /// The URL, and then the value of each header. Empty before the first message.
     private var target: [[UInt8]] = []
+    /// The number of rows in the body.
+    package private(set) var rowCount = 0
 
     package init(_ destination: HTTPDestination) {
         self.destination = destination
@@ -32,21 +34,19 @@ package struct HTTPBatch: ~Copyable {
         if !isFirst, destination.format == .single || start >= Self.bodyBytesMax { return false }
         let own = isFirst || hasVaryingTarget ? try target(of: message) : nil
         if !isFirst, let own, own != target { return false }
-        if destination.format == .json { body.append(ascii: isFirst ? "[" : ",") }
-        do {
-            try write(message)
-        } catch {
+        let rows = rowCount
+        do { try write(message) } catch {
             body.truncate(to: start)
+            rowCount = rows
             throw error
         }
-        if destination.format == .lines { body.append(ascii: "\n") }
         if let own { target = own }
         return true
     }
 
     /// Returns the body. Call it once, after the last message.
     package mutating func finish() -> [UInt8] {
-        if destination.format == .json { body.append(ascii: "]") }
+        if destination.format == .json { body.append(ascii: rowCount == 0 ? "[]" : "]") }
         return body.array
     }
 
@@ -63,14 +63,29 @@ package struct HTTPBatch: ~Copyable {
         return lines
     }
 
+    private mutating func beginRow() {
+        if destination.format == .json { body.append(ascii: rowCount == 0 ? "[" : ",") }
+        rowCount += 1
+    }
+
     private mutating func write(_ message: SinkMessage) throws(TemplateError) {
-        if let template = destination.body {
-            var fields = MessageFields(message)
-            try template.write(&fields, to: &body)
-        } else if destination.format == .single {
-            body.append(message.payload)
-        } else {
+        guard let template = destination.body else {
+            beginRow()
+            if destination.format == .single { return body.append(message.payload) }
             Self.writeObject(message, to: &body)
+            if destination.format == .lines { body.append(ascii: "\n") }
+            return
+        }
+        var fields = MessageFields(message)
+        let (start, rows) = (body.count, rowCount)
+        try fields.forEachRow(of: destination.rows) { fields throws(TemplateError) in
+            beginRow()
+            try template.write(&fields, to: &body)
+            guard body.count - start > Template.outputBytesMax else { return }
+            throw TemplateError("the result is larger than \(Template.outputBytesMax) bytes")
+        }
+        if destination.format == .lines, rowCount > rows, body.count == start {
+            throw TemplateError("the message has a value for none of the fields")
         }
     }
 

@@ -4,7 +4,7 @@ import MQTT
 /// A part of a message that a template or a condition can name.
 enum MessageField: Equatable, Sendable {
     /// One step into a JSON document.
-    enum Step: Equatable {
+    enum Step: Hashable {
         case member([UInt8])
         case item(Int)
     }
@@ -17,6 +17,9 @@ enum MessageField: Equatable, Sendable {
     case levels(from: Int)
     case userProperty([UInt8])
     case json([Step])
+    /// A part of the current element of `forEach`, and its position from 0.
+    case item([Step])
+    case index
 
     static let named: KeyValuePairs<String, MessageField> = [
         "topic": .topic, "payload": .payload, "payloadBase64": .payloadBase64,
@@ -29,14 +32,85 @@ enum MessageField: Equatable, Sendable {
 
 /// Looks up the fields of one message. It validates the payload as JSON at most once.
 package struct MessageFields {
+    static let itemsMax = 10_000
+    /// The bytes that the functions and rows of one message may read and write.
+    private static let budget = 128 << 20
+
     let message: SinkMessage
+    /// Whether the result has something of the payload, or a value that stands in for it.
+    var hasContent = false
+    private var lacksDocument = false
+    private var found: [[MessageField.Step]: FieldValue?] = [:]
+    private var item: (value: FieldValue, index: Int)?
+    private var budgetLeft = Self.budget
     /// Nil if the payload is not JSON.
     private(set) lazy var document = FieldValue(json: message.payload[...])
 
     package init(_ message: SinkMessage) { self.message = message }
 
+    /// Returns false once the budget is used up.
+    mutating func spend(_ cost: Int) -> Bool {
+        if budgetLeft >= 0 { budgetLeft -= cost }
+        return budgetLeft >= 0
+    }
+
+    /// Why a placeholder has no value, if the whole message is the cause.
+    var obstacle: String? {
+        if budgetLeft < 0 {
+            return "the message is too large for the template's functions and rows"
+        }
+        return lacksDocument ? "the payload is not JSON" : nil
+    }
+
+    /// Call it after rendering. A result that has only nulls for a broken payload would hide its
+    /// loss.
+    func checkResult() throws(TemplateError) {
+        guard budgetLeft < 0 || !hasContent, let obstacle else { return }
+        throw TemplateError(obstacle)
+    }
+
+    /// Calls `body` for each element of `list`, or once if that is nil.
+    mutating func forEachRow(
+        of list: RowList?, _ body: (inout MessageFields) throws(TemplateError) -> Void
+    ) throws(TemplateError) {
+        if let list {
+            for (index, element) in try list.elements(&self).enumerated() where budgetLeft >= 0 {
+                item = (element, index)
+                try body(&self)
+            }
+        } else {
+            try body(&self)
+        }
+        try checkResult()
+    }
+
+    /// A time series database keeps one point for each time. The sequence number keeps the messages
+    /// of one millisecond apart, and is the same in every copy.
+    var nanoseconds: UInt64 {
+        let serial =
+            item.map { message.id.sequence &* 1_009 &+ UInt64($0.index) } ?? message.id.sequence
+        return message.time.milliseconds &* 1_000_000 &+ serial % 1_000_000
+    }
+
     /// Nil if the message has no such field.
     mutating func value(of field: MessageField) -> FieldValue? {
+        if case .json(let path) = field { return member(path) }
+        if case .payload = field { hasContent = true }
+        if case .payloadBase64 = field { hasContent = true }
+        let value = lookUp(field)
+        return item == nil || spend(value?.bytes.count ?? 0) ? value : nil
+    }
+
+    /// A search reads the whole payload, so all rows share its result.
+    private mutating func member(_ path: [MessageField.Step]) -> FieldValue? {
+        lacksDocument = document == nil
+        guard item != nil else { return lookUp(.json(path)) }
+        let value = found[path] ?? lookUp(.json(path))
+        found[path] = .some(value)
+        return spend(value?.bytes.count ?? 0) ? value : nil
+    }
+
+    private mutating func lookUp(_ field: MessageField) -> FieldValue? {
         switch field {
         case .topic: FieldValue(.text, message.topic)
         case .clientID: FieldValue(.text, message.clientID)
@@ -49,16 +123,15 @@ package struct MessageFields {
         case .time: FieldValue(.text, ByteWriter.collect { $0.append(utc: message.time) })
         case .timeSeconds: Self.number(message.time.milliseconds / 1_000)
         case .timeMilliseconds: Self.number(message.time.milliseconds)
-        // A time series database keeps one point for each time. The sequence number keeps the
-        // messages of one millisecond apart, and is the same in every copy.
-        case .timeNanoseconds:
-            Self.number(message.time.milliseconds &* 1_000_000 &+ message.id.sequence % 1_000_000)
+        case .timeNanoseconds: Self.number(nanoseconds)
         case .payload: FieldValue(.opaque, message.payload)
         case .payloadBase64: FieldValue(.text, Base64.encode(message.payload))
         case .level(let index): Self.text(levels(from: index)?.prefix { $0.scalar != "/" })
         case .levels(let index): Self.text(levels(from: index))
         case .userProperty(let name): Self.text(message.property(.userProperty, named: name))
         case .json(let path): path.reduce(document, Self.follow)
+        case .item(let path): path.reduce(item?.value, Self.follow)
+        case .index: Self.number(UInt64(item?.index ?? 0))
         }
     }
 

@@ -5,10 +5,12 @@ package struct SQLStatement: Sendable {
     /// With `$1`, `$2` and so on.
     package private(set) var text = ""
     private var parameters: [Template] = []
+    private let rows: RowList?
 
     /// Makes a parameter of each placeholder.
-    init(_ source: String) throws(DefinitionError) {
-        let template = try Template(source)
+    init(_ source: String, rows: RowList?) throws(DefinitionError) {
+        self.rows = rows
+        let template = try Template(source, allowsItems: rows != nil)
         guard !template.isConstant else {
             throw DefinitionError(
                 "has no placeholder", "write it like INSERT INTO t VALUES (${topic}, ${payload})")
@@ -25,9 +27,15 @@ package struct SQLStatement: Sendable {
         text += String(lossy: template.suffix)
     }
 
-    init(insertingInto table: String, columns: DefinitionReader) throws(DefinitionError) {
+    init(insertingInto table: String, columns: DefinitionReader, rows: RowList?)
+        throws(DefinitionError)
+    {
+        self.rows = rows
         for name in columns.names {
-            parameters.append(try columns.required(name, example: "${payload}", Template.payload))
+            parameters.append(
+                try columns.required(name, example: "${payload}") { text throws(DefinitionError) in
+                    try Template(text, allowsItems: rows != nil).asPayload()
+                })
             guard (try? Self.name(name)) != nil else {
                 throw columns.error(name, "is not the name of a column", "use 1 to 63 bytes")
             }
@@ -60,18 +68,22 @@ package struct SQLStatement: Sendable {
         return String(lossy: text.utf8[..<start]) + tuples + clause
     }
 
-    /// Nil stands for NULL.
-    package func values(for message: SinkMessage) throws(TemplateError) -> [[UInt8]?] {
+    /// The parameters for each row of a message. Nil stands for NULL.
+    package func values(for message: SinkMessage) throws(TemplateError) -> [[[UInt8]?]] {
         var fields = MessageFields(message)
-        var bytes = 0
-        return try parameters.map { parameter throws(TemplateError) in
-            let value = try parameter.renderNullable(&fields)
-            bytes += value?.count ?? 0
-            guard bytes <= Template.outputBytesMax else {
-                throw TemplateError("the row is larger than \(Template.outputBytesMax) bytes")
+        var (result, bytes) = ([[[UInt8]?]](), 0)
+        try fields.forEachRow(of: rows) { fields throws(TemplateError) in
+            let row = try parameters.map { parameter throws(TemplateError) in
+                let value = try parameter.renderNullable(&fields)
+                bytes += value?.count ?? 0
+                guard bytes <= Template.outputBytesMax else {
+                    throw TemplateError("the row is larger than \(Template.outputBytesMax) bytes")
+                }
+                return value
             }
-            return value
+            result.append(row)
         }
+        return result
     }
 
     static func name(_ text: String) throws(DefinitionError) -> String {

@@ -1,7 +1,7 @@
 /// Chooses each placeholder's escaping from the syntax of the text around it.
 extension Template {
     /// Follows the double quotes and backslashes of literal text.
-    private struct Quoting {
+    struct Quoting {
         private(set) var isQuoted = false
         private var isEscaped = false
 
@@ -32,9 +32,10 @@ extension Template {
 
     /// A payload: JSON if it looks like JSON, and otherwise unescaped text.
     package static func payload(_ text: String) throws(DefinitionError) -> Template {
-        let template = try Template(text)
-        return template.looksLikeJSON ? try template.asJSON() : template
+        try Template(text).asPayload()
     }
+
+    func asPayload() throws(DefinitionError) -> Template { looksLikeJSON ? try asJSON() : self }
 
     /// An MQTT topic. Only fields that are topics themselves may add levels to other text.
     package static func topic(_ text: String) throws(DefinitionError) -> Template {
@@ -44,8 +45,9 @@ extension Template {
         }
         if template.isSingleField { return template }
         for (index, placeholder) in template.placeholders.enumerated() {
-            if case .levels = placeholder.field { continue }
-            if [.topic, .responseTopic, .key].contains(placeholder.field) { continue }
+            let field = placeholder.expression.field
+            if case .levels = field { continue }
+            if [.topic, .responseTopic, .key].contains(field) { continue }
             template.placeholders[index].escaping = .topicLevel
         }
         return template
@@ -87,10 +89,92 @@ extension Template {
             }
             try quoting.check(before: placeholder)
             result.placeholders[index].escaping = quoting.isQuoted ? .lineString : escaping
-            if placeholder.field == .time, !quoting.isQuoted, escaping == .lineValue {
-                result.placeholders[index].field = .timeNanoseconds
+            if placeholder.expression.field == .time, !quoting.isQuoted, escaping == .lineValue {
+                result.placeholders[index].expression = .field(.timeNanoseconds)
             }
         }
         return result
+    }
+
+    /// CSV with commas, semicolons or tabs.
+    func asCSV() -> Template {
+        var (result, isQuoted) = (self, false)
+        func isBorder(_ byte: UInt8?, or isEdge: Bool) -> Bool {
+            byte.map(Escaping.csvDelimiters.contains) ?? isEdge
+        }
+        for (index, placeholder) in placeholders.enumerated() {
+            for byte in placeholder.prefix where byte.scalar == "\"" { isQuoted.toggle() }
+            let isLast = index + 1 == placeholders.count
+            let next = isLast ? suffix : placeholders[index + 1].prefix
+            let isWhole =
+                isBorder(placeholder.prefix.last, or: index == 0)
+                && isBorder(next.first, or: isLast)
+            result.placeholders[index].escaping =
+                isQuoted ? .csvQuoted : isWhole ? .csvField : .csvPart
+        }
+        return result
+    }
+
+    func asXML() -> Template {
+        var result = self
+        var (isInTag, isInData) = (false, false)
+        var quote: UInt8?
+        for (index, placeholder) in placeholders.enumerated() {
+            for (offset, byte) in placeholder.prefix.enumerated() {
+                let rest = placeholder.prefix[offset...]
+                if isInData || rest.starts(with: "<![CDATA[".utf8) {
+                    isInData = !rest.starts(with: "]]>".utf8)
+                } else if quote != nil {
+                    if byte == quote { quote = nil }
+                } else if isInTag, "\"'".utf8.contains(byte) {
+                    quote = byte
+                } else if "<>".utf8.contains(byte) {
+                    isInTag = byte.scalar == "<"
+                }
+            }
+            result.placeholders[index].escaping =
+                isInData ? .xmlData : isInTag && quote == nil ? .identifier : .xml
+        }
+        return result
+    }
+
+    /// Prometheus's text format: `name{label="value"} 1.5 milliseconds`.
+    func asPrometheus() throws(DefinitionError) -> Template {
+        var (result, quoting) = (self, Quoting())
+        var (isInLabels, isValue) = (false, false)
+        for (index, placeholder) in placeholders.enumerated() {
+            for byte in placeholder.prefix where quoting.read(byte) {
+                if "{}".utf8.contains(byte) { isInLabels = byte.scalar == "{" }
+                if "{} \n".utf8.contains(byte) { isValue = !isInLabels && !byte.isLineBreak }
+            }
+            try quoting.check(before: placeholder)
+            result.placeholders[index].escaping =
+                quoting.isQuoted ? .labelValue : isValue ? .sampleValue : .identifier
+            if isValue, placeholder.expression.field == .time {
+                result.placeholders[index].expression = .field(.timeMilliseconds)
+            }
+        }
+        return result
+    }
+
+    /// Divides the template at each literal byte for which `isSeparator` holds.
+    func split(_ isSeparator: (UInt8) -> Bool) -> [Template] {
+        var parts = [Template()]
+        func add(_ text: [UInt8]) {
+            for byte in text {
+                if isSeparator(byte) {
+                    parts.append(Template())
+                } else {
+                    parts[parts.count - 1].suffix.append(byte)
+                }
+            }
+        }
+        for var placeholder in placeholders {
+            add(placeholder.prefix)
+            placeholder.prefix = exchange(&parts[parts.count - 1].suffix, with: [])
+            parts[parts.count - 1].placeholders.append(placeholder)
+        }
+        add(suffix)
+        return parts
     }
 }

@@ -12,24 +12,23 @@ package struct TemplateError: Error, Equatable {
 /// Each placeholder's escaping is fixed by its position in the text, so no value can change the
 /// structure around it.
 package struct Template: Sendable {
-    /// A field, with the literal text before it.
+    /// An expression, with the literal text before it.
     struct Placeholder {
         var prefix: [UInt8]
         /// As written, for errors.
         let source: String
-        var field: MessageField
-        /// Replaces a field that is missing or null.
-        let fallback: FieldValue?
+        var expression: Expression
         var escaping = Escaping.verbatim
 
         func value(_ fields: inout MessageFields) throws(TemplateError) -> FieldValue {
-            let found = fields.value(of: field)
-            if let found, found.kind != .null { return found }
-            if let value = fallback ?? found { return value }
-            if case .json = field, fields.document == nil {
-                throw TemplateError("\(source) has no value, because the payload is not JSON")
+            if let value = expression.value(&fields) { return value }
+            if let obstacle = fields.obstacle {
+                throw TemplateError("\(source) has no value, because \(obstacle)")
             }
-            throw TemplateError("\(source) is not in the message")
+            throw TemplateError(
+                expression.field == nil
+                    ? "\(source) has no value: a field is missing, or has the wrong type"
+                    : "\(source) is not in the message")
         }
     }
 
@@ -42,14 +41,18 @@ package struct Template: Sendable {
     var suffix: [UInt8] = []
 
     /// A template that escapes nothing. `$${` stands for `${`.
-    package init(_ text: String) throws(DefinitionError) {
+    package init(_ text: String) throws(DefinitionError) { try self.init(text, allowsItems: false) }
+
+    init() {}
+
+    init(_ text: String, allowsItems: Bool) throws(DefinitionError) {
         var rest = ArraySlice(text.utf8)
         while !rest.isEmpty {
             if rest.starts(with: "$${".utf8) {
                 suffix += "${".utf8
                 rest.removeFirst(3)
             } else if rest.starts(with: "${".utf8) {
-                try takePlaceholder(from: &rest)
+                try takePlaceholder(from: &rest, allowsItems: allowsItems)
             } else {
                 suffix.append(rest.removeFirst())
             }
@@ -72,12 +75,18 @@ package struct Template: Sendable {
         placeholders.flatMap { $0.prefix + filler.utf8 } + suffix
     }
 
-    /// May have appended a part of the text when it throws.
-    func write(_ fields: inout MessageFields, to writer: inout ByteWriter) throws(TemplateError) {
+    /// May have appended a part of the text when it throws, or when it returns false because
+    /// `isOmitted` holds for a value.
+    @discardableResult
+    func write(
+        _ fields: inout MessageFields, to writer: inout ByteWriter,
+        unless isOmitted: (FieldValue) -> Bool = { _ in false }
+    ) throws(TemplateError) -> Bool {
         let end = writer.count + Self.outputBytesMax
         for placeholder in placeholders {
             writer.append(placeholder.prefix)
             let value = try placeholder.value(&fields)
+            if isOmitted(value) { return false }
             guard placeholder.escaping.write(value, to: &writer) else {
                 throw TemplateError("\(placeholder.source) \(placeholder.escaping.requirement)")
             }
@@ -86,6 +95,7 @@ package struct Template: Sendable {
             }
         }
         writer.append(suffix)
+        return true
     }
 
     package func render(_ fields: inout MessageFields) throws(TemplateError) -> [UInt8] {
@@ -104,23 +114,20 @@ package struct Template: Sendable {
         return value.kind == .null ? nil : Array(value.bytes)
     }
 
-    private mutating func takePlaceholder(from rest: inout ArraySlice<UInt8>)
+    private mutating func takePlaceholder(from rest: inout ArraySlice<UInt8>, allowsItems: Bool)
         throws(DefinitionError)
     {
         guard placeholders.count < Self.placeholdersMax else {
             throw DefinitionError("has more than \(Self.placeholdersMax) placeholders", "use fewer")
         }
-        var reader = ExpressionReader(rest.dropFirst(2))
-        let field = try reader.field()
-        var fallback: FieldValue?
-        if reader.take("??") {
-            fallback = reader.literal()
-            if fallback == nil { throw reader.expected("a number, a text in quotes or null") }
-        }
+        var parser = ExpressionParser(
+            reader: ExpressionReader(rest.dropFirst(2), allowsItems: allowsItems))
+        let expression = try parser.operand()
+        var reader = parser.reader
         try reader.require("}")
         let source = String(lossy: rest.dropLast(reader.rest.count))
         placeholders.append(
-            Placeholder(prefix: suffix, source: source, field: field, fallback: fallback))
+            Placeholder(prefix: suffix, source: source, expression: expression))
         suffix = []
         rest = reader.rest
     }

@@ -1,0 +1,49 @@
+import Sinks
+
+/// The number of messages in a partition's next batch.
+///
+/// | After | The size is |
+/// |---|---|
+/// | a timeout | a quarter; it then grows only after a full batch in a third of that time |
+/// | a refusal, or a second failure in a row | half, until the message at fault is alone |
+/// | a success | doubled, once all messages of the failed batch are done |
+///
+/// Owned by a `SinkMachine`. Invariant: `limit` is from 1 to the definition's `batch.messages`.
+struct BatchSize {
+    private let most: Int
+    private(set) var limit: Int
+    /// One of this many oldest messages has made a batch fail.
+    private var suspects = 0
+    private(set) var failuresInRow = 0
+    private var timeout: Duration?
+
+    init(most: Int) { (self.most, limit) = (most, most) }
+
+    mutating func recordDone(_ count: Int) {
+        suspects = max(suspects - count, 0)
+        if count > 0 { failuresInRow = 0 }
+    }
+
+    mutating func recordSuccess(of count: Int, after time: Duration) {
+        guard suspects == 0 else { return }
+        if let timeout, time * 3 > timeout || 2 * count < limit { return }
+        limit = min(limit * 2, most)
+        if limit == most { timeout = nil }
+    }
+
+    /// Returns whether the next batch is smaller than the `count` messages that have failed.
+    mutating func recordFailure(_ failure: ConnectorFailure, of count: Int, after time: Duration)
+        -> Bool
+    {
+        failuresInRow += 1
+        if failure.suspect == .size {
+            (limit, suspects, timeout) = (max(count / 4, 1), 0, max(time, timeout ?? .zero))
+        } else if failure.kind == .message
+            || failure.retryAfter == nil && (failuresInRow > 1 || suspects > 0)
+        {
+            let isSearch = failure.kind == .message || failure.suspect == .content
+            (limit, suspects) = (max(count / 2, 1), isSearch ? count : 0)
+        }
+        return limit < count
+    }
+}

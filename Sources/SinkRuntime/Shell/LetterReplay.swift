@@ -1,0 +1,160 @@
+import Base
+import EventLoops
+import Inbox
+import Policy
+import Sinks
+
+/// Takes dead letters out of their queue, for one request of an operator.
+///
+/// A letter is removed only after its message is stored elsewhere. One that stays moves to the end
+/// of the queue, because only the start of a long queue can be acknowledged.
+struct LetterReplay {
+    private typealias Entry = (message: SinkMessage, receipt: QueueReceipt)
+
+    private let assignment: ConnectorAssignment
+    private let queue: SinkQueue
+    private let deadline: Instant
+
+    init(_ record: StoredConnector, _ channel: NodeChannel, deadline: Instant) throws(SinkError) {
+        let configuration = try channel.currentConfiguration()
+        guard let stored = configuration.connector(record.role, record.name) else { throw .lost }
+        assignment = try ConnectorAssignment(stored, in: configuration)
+        (queue, self.deadline) = (SinkQueue(record.deadLetterQueue, channel), deadline)
+    }
+
+    private var record: StoredConnector { assignment.record }
+
+    /// Replays up to `limit` of the oldest letters.
+    func replay(limit: Int) throws(SinkError) -> ReplayCounts {
+        // Letters that return during the replay are not replayed again.
+        var counts = ReplayCounts(remaining: min(limit, Int(try queue.summary().queuedMessages)))
+        guard counts.remaining > 0 else { return counts }
+        try read { entries, reader throws(SinkError) in
+            let page = Array(entries.prefix(counts.remaining))
+            let results = Array(zip(page, try resend(page.map { DeadLetter($0.message) })))
+            let (done, kept) = (
+                results.filter { $1 == nil }, results.filter { $1?.kind == .message }
+            )
+            reader.finish(done.map(\.0.receipt))
+            try reader.flush()
+            try moveToEnd(kept.map(\.0), reader)
+            for case (_, let failure?) in results where failure.kind != .message {
+                throw SinkError(.conflict, failure.reason)
+            }
+            counts.replayed += done.count
+            counts.kept += kept.count
+            counts.remaining -= page.count
+            return counts.remaining == 0
+        }
+        return counts
+    }
+
+    /// Removes one letter, after a replay of its message if `replays` is set.
+    func remove(_ sequence: UInt64, _ letter: DeadLetter, replays: Bool) throws(SinkError) {
+        var isRemoved = false
+        try read { entries, reader throws(SinkError) in
+            guard let own = entries.first(where: { $0.receipt.sequence == sequence }) else {
+                try moveToEnd(entries, reader)
+                return false
+            }
+            if replays, let failure = try resend([letter])[0] {
+                throw SinkError(.conflict, failure.reason)
+            }
+            reader.finish([own.receipt])
+            try reader.flush()
+            isRemoved = true
+            return true
+        }
+        guard isRemoved else {
+            throw SinkError(.unavailable, "the letter was not reached in time; retry")
+        }
+    }
+
+    /// Passes pages to `body` until it returns true or the time is over.
+    private func read(_ body: ([Entry], QueueReader) throws(SinkError) -> Bool) throws(SinkError) {
+        let (seen, channel) = (try queue.summary(), queue.channel)
+        let epoch = try queue.attach(after: seen, limits: seen.limits).epoch
+        defer { queue.detach(epoch) }
+        let reader = QueueReader(
+            queue, epoch, window: (SinkLimits.writeMessages, SinkLimits.writeBytes))
+        while EventLoop.clock < deadline, !channel.isClosed {
+            let signals = channel.wakeup.count
+            var entries: [Entry] = []
+            try reader.read { entries.append(($0, $1)) }
+            if !entries.isEmpty, try body(entries, reader) { return }
+            channel.wakeup.wait(after: signals, until: min(reader.deadline, deadline))
+        }
+    }
+
+    private func moveToEnd(_ entries: [Entry], _ reader: QueueReader) throws(SinkError) {
+        guard !entries.isEmpty else { return }
+        let isDone = try queue.append(entries.map(\.message), creatingWith: .unbounded)
+        reader.finish(zip(entries, isDone).filter(\.1).map(\.0.receipt))
+        try reader.flush()
+        if isDone.contains(false) {
+            throw SinkError(.conflict, "there is no room to move a dead letter; retry")
+        }
+    }
+
+    // MARK: Sending
+
+    /// Queues the sink's own letters, and publishes the received ones. Returns the failure of each.
+    private func resend(_ letters: [DeadLetter]) throws(SinkError) -> [ConnectorFailure?] {
+        var failures = [ConnectorFailure?](repeating: nil, count: letters.count)
+        var (outbound, inbound) = ([Int](), [(index: Int, message: SinkMessage)]())
+        for (index, letter) in letters.enumerated() {
+            guard letter.message.clientID == record.inboundPublisher else {
+                outbound.append(index)
+                continue
+            }
+            do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
+        }
+        let isDone = try SinkQueue.append(
+            outbound.map { letters[$0].message }, to: record, queue.channel)
+        for (index, isDone) in zip(outbound, isDone) where !isDone {
+            failures[index] = ConnectorFailure(
+                .temporary, "\(record.subject) is full; replay the rest when it has room")
+        }
+        let result = try publish(inbound.map(\.message))
+        for (index, _) in inbound.dropFirst(result.handled) { failures[index] = result.failure }
+        for rejection in result.rejections where rejection.offset < result.handled {
+            failures[inbound[rejection.offset].index] = ConnectorFailure(.message, rejection.reason)
+        }
+        return failures
+    }
+
+    /// Applies the current definition to a received message, unless it has passed one already.
+    private func prepare(_ letter: DeadLetter) throws(ConnectorFailure) -> SinkMessage {
+        guard !letter.isShortened else {
+            throw ConnectorFailure(.message, "the letter has only the start of its message")
+        }
+        guard !LocalPublish.hasRejected(letter) else { return letter.message }
+        do {
+            var message = try (assignment.definition.source?.publish ?? Republish()).apply(
+                to: letter.message)
+            for sink in assignment.pairedSinks { sink.mark(&message) }
+            return message
+        } catch {
+            throw ConnectorFailure(.message, error.reason)
+        }
+    }
+
+    private func publish(_ messages: [SinkMessage]) throws(SinkError) -> SendResult {
+        var publish = LocalPublish(messages[...], by: record, queue.channel)
+        while EventLoop.clock < deadline + SinkLimits.requestTime, !queue.channel.isClosed {
+            let signals = queue.channel.wakeup.count
+            if let result = publish.result() { return result }
+            queue.channel.wakeup.wait(after: signals, until: EventLoop.clock + SinkLimits.waitSlice)
+        }
+        throw SinkError(.refused(.unknown))
+    }
+}
+
+/// What a replay has done with the dead letters.
+package struct ReplayCounts: Sendable {
+    package var replayed = 0
+    /// Received messages that still cannot be published.
+    package var kept = 0
+    /// Those for which there was no time.
+    package var remaining = 0
+}

@@ -1,0 +1,35 @@
+import Base
+import EventLoops
+import Sinks
+
+/// Finds out whether this node can connect to the other system of a sink or source, without making
+/// the caller wait. At most one thread probes at a time, and only while someone asks.
+final class ReachabilityProbe: Sendable {
+    private struct State {
+        var isRunning = false
+        var last: (addresses: [RemoteAddress], isReachable: Bool, at: Instant)?
+    }
+
+    private let state = Guarded(State())
+
+    /// Nil until there is a recent result.
+    func reaches(_ addresses: [RemoteAddress]) -> Bool? {
+        guard !addresses.isEmpty else { return nil }
+        return state.withLock { state in
+            let last = state.last?.addresses == addresses ? state.last : nil
+            let age = last.map { EventLoop.clock - $0.at } ?? SinkLimits.probeTime
+            if age >= SinkLimits.probeTime, !state.isRunning {
+                state.isRunning = DetachedThread.start(name: "apus-probe") { self.probe(addresses) }
+                if age > SinkLimits.probeTime * 3 { state.last = nil }
+            }
+            return state.last == nil ? nil : last?.isReachable
+        }
+    }
+
+    private func probe(_ addresses: [RemoteAddress]) {
+        let isReachable = addresses.contains {
+            HostLookup.accepts($0.host, port: $0.port, within: SinkLimits.probeTime)
+        }
+        state.withLock { $0 = State(last: (addresses, isReachable, EventLoop.clock)) }
+    }
+}

@@ -1,0 +1,92 @@
+"""Destinations that are slow or refuse messages, single dead letters, and the state of a bridge."""
+
+import json
+import time
+import unittest
+
+import destinations
+import harness
+from destinations import Mosquitto, Web, running
+from test_connectors import NUMBERS, ConnectorTest
+
+
+class DestinationTests(ConnectorTest):
+    def backlog(self, web, payloads, **http):
+        self.create(http={"url": web.url} | http)
+        self.node.api("POST", self.path + "/pause")
+        self.publish(*payloads)
+        self.node.api("POST", self.path + "/resume")
+
+    def test_a_batch_that_times_out_shrinks(self):
+        def respond(request):
+            time.sleep(3 if len(json.loads(request.body)) > 20 else 0)
+            return 200
+
+        self.backlog(running(self, Web(respond)), NUMBERS, timeout="1s")
+        self.expect(backlog=0, deadLetters=0, delivered=30)
+
+    def test_a_run_of_refusals_blocks_the_sink(self):
+        web = running(self, Web(lambda _: 400))
+        self.backlog(web, NUMBERS)
+        self.expect("in a row", state="blocked", deadLetters=10)
+        self.node.api("POST", self.path + "/pause")
+        web.respond = lambda _: 200
+        self.node.api("POST", self.path + "/resume")
+        self.expect(backlog=0, deadLetters=10)
+        self.assertEqual([payload for _, payload in web.messages()], NUMBERS[10:])
+
+    def test_a_skipped_message_is_read_whole_and_replayed(self):
+        culprit = "bad" * 5000
+        web = running(self, Web(lambda request: 500 if b"bad" in request.body else 200))
+        self.backlog(web, ["1", "2", culprit, "3"])
+        self.expect("alone", backlog=2)
+        self.assertEqual(self.node.api("POST", self.path + "/skip").status, 204)
+        self.expect(backlog=0, deadLetters=1)
+        letter = f"{self.path}/dead-letters/" + self.node.api("GET", self.path + "/dead-letters").json["items"][0]["id"]
+        self.assertEqual(self.node.api("GET", letter).json["payload"], culprit)
+        web.respond = lambda _: 200
+        self.assertEqual([self.node.api("POST", letter + "/replay").status for _ in range(2)], [204, 404])
+        self.expect(backlog=0, deadLetters=0)
+        self.assertEqual([payload for _, payload in web.messages()], ["1", "2", "3", culprit])
+
+    def test_a_failed_item_of_a_bulk_response_is_not_delivered(self):
+        def respond(request):
+            items = [{"index": {"status": 400 if b"bad" in line else 201}} for line in request.body.splitlines()]
+            return 200, {}, json.dumps({"errors": True, "items": items}).encode()
+
+        self.backlog(running(self, Web(respond)), ["1", "bad", "2"], format="lines")
+        self.expect(backlog=0, delivered=2, deadLetters=1)
+
+    def test_the_history_has_the_backlog(self):
+        self.create(http={"url": f"http://{self.silent_address()}"})
+        self.publish("1", "2")
+        harness.wait_until(lambda: any(
+            sample["gauges"]["backlog"] == 2 for sample in self.node.api("GET", self.path + "/history").json["samples"]))
+
+
+@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+class RemoteBrokerTests(ConnectorTest):
+    def test_a_source_replays_with_its_corrected_template(self):
+        remote, local = running(self, Mosquitto()), self.subscriber(self.node)
+        self.create("sources", mqtt={"address": remote.address}, publish={"payload": "${payload.wrong}"})
+        self.expect(state="running")
+        for payload in ('{"v": 1}', "?", '{"v": 2}'):
+            self.connect(remote).publish("t/1", payload)
+        self.expect(deadLetters=3)
+        definition = self.status["definition"] | {"publish": {"payload": "${payload.v}"}}
+        self.assertEqual(self.node.api("PUT", self.path, definition).status, 200)
+        replay = self.node.api("POST", self.path + "/dead-letters/replay")
+        self.assertEqual(replay.json, {"replayed": 2, "remaining": 0, "kept": 1})
+        self.assert_receives(local, "1", "2")
+
+    def test_a_restart_of_the_remote_broker_is_reported_and_repaired(self):
+        remote, state = running(self, Mosquitto("persistence false")), self.subscriber(self.node, "state")
+        self.create(topics=["r/#"], mqtt={"address": remote.address, "stateTopic": "state", "resendRetained": True})
+        self.assert_receives(state, "1")
+        self.publish("kept", topic="r/1", retain=True)
+        self.expect(backlog=0)
+        remote.stop()
+        self.assert_receives(state, "0")
+        remote.start()
+        self.assert_receives(state, "1")
+        self.assert_receives(self.subscriber(remote, "r/1"), "kept")
