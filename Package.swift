@@ -326,8 +326,9 @@ if !coreOnly {
             name: "apus-perf",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport", "CommandLines",
+                "Policy", "NodeSetup", "ConfigurationFiles",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Perf/apus-perf", swiftSettings: swiftSettings),
+            ], path: "Perf/apus-perf", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
     ]
 }
 

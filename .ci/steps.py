@@ -60,7 +60,10 @@ def ci_steps() -> list[Step]:
         return Step(name, command, SYSTEM, 15, needs=["build-apus"])
 
     copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
-    files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py") if file.stem != "test_fleet")
+    # These tests also need apus-perf and apus-bench.
+    late = ["fleet", "scenarios"]
+    files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py")
+                   if file.stem.removeprefix("test_") not in late)
     # The longest come first, so that the last ones end together.
     system_tests = [
         system("cluster-slice"),
@@ -70,8 +73,6 @@ def ci_steps() -> list[Step]:
         system("soak", "ARGS='2 5'"),
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
-    # These tests also need apus-perf and apus-bench.
-    fleet = "make end-to-end PREBUILT=.build/release FILTER=test_fleet.py"
     steps = [
         setup("mosquitto", "connectors", "haproxy", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
@@ -79,7 +80,9 @@ def ci_steps() -> list[Step]:
         Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"]),
         Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
-        Step("end-to-end/fleet", fleet, SYSTEM, 15, needs=["build-tests"]),
+        Step("rehearsal", "make rehearsal PREBUILT=.build/release ARGS=--short", SYSTEM, 15, needs=["build-tests"]),
+        *(Step(f"end-to-end/{name}", f"make end-to-end PREBUILT=.build/release FILTER=test_{name}.py", SYSTEM, 15,
+               needs=["build-tests"]) for name in late),
         Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
         Step("bench-check/instructions", "make bench-instructions PREBUILT=.build/release", BACKGROUND, 30,
              needs=["build-tests"]),
@@ -109,6 +112,7 @@ def nightly_steps(seed: int) -> list[Step]:
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
         "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
         "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
+        f"rehearsal SEED={seed}": 30,
     }
     return [
         setup("cluster", "mosquitto"),

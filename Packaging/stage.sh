@@ -50,6 +50,7 @@ install -m 644 "$repository"/LICENSE "$share/doc/apus"
 "$repository/Packaging/copy-manual.sh" "$share/doc/apus"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
+install -D -m 644 -t "$share/doc/apus/examples/scenarios" "$repository"/Perf/Scenarios/*
 
 {
     echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception) and"

@@ -228,6 +228,13 @@ fleet: deps ## connect 200,000 clients to 15 nodes at once, and kill a node [ARG
 	$(PROGRAMS)/apus-perf fleet --connections 200000 --front-nodes 12 $(ARGS)
 
 .PHONY: rollout
+.PHONY: rehearsal
+rehearsal: deps ## take a fleet of 20,000 devices through a bad day [SEED=1] [ARGS=--short]
+	Packaging/install-deps.sh --cluster
+	$(call build,apus)
+	$(call build,apus-perf)
+	python3 -B Tests/System/EndToEnd/rehearsal.py --seed $(or $(SEED),1) $(ARGS)
+
 rollout: deps ## let 10,000 slow devices fetch 1 MiB within a memory limit [ARGS="--front --tls queued"]
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/rollout.py $(ARGS)

@@ -13,7 +13,8 @@ struct ApusPerf: ParsableCommand {
             option says milliseconds. 'apus-perf --version' prints the release.
             """,
         subcommands: [
-            PairCommand.self, FanInCommand.self, FanOutCommand.self, SharedCommand.self,
+            RunCommand.self, PairCommand.self, FanInCommand.self, FanOutCommand.self,
+            SharedCommand.self,
             PublishCommand.self, SubscribeCommand.self, ConnectCommand.self, IdleCommand.self,
             StormCommand.self, RetainCommand.self, OfflineCommand.self, MixedCommand.self,
             FairnessCommand.self, PresetCommand.self, AutoRateCommand.self, ReportCommand.self,
@@ -27,6 +28,12 @@ struct ApusPerf: ParsableCommand {
         // With a value, -h is the host and --version the protocol level, as in emqtt_bench.
         if arguments == ["--version"] { exit(withError: CleanExit.message(NodeVersion.text)) }
         if arguments.last == "-h" { arguments[arguments.count - 1] = "--help" }
+        // emqtt_bench gives its flags a value.
+        for index in arguments.indices.dropFirst().reversed()
+        where ["-r", "--retain", "-S", "--ssl", "--ws"].contains(arguments[index - 1]) {
+            guard index < arguments.count, let isSet = Bool(arguments[index]) else { continue }
+            arguments.removeSubrange((isSet ? index : index - 1)...index)
+        }
         ForgivingParser(self).run(arguments)
     }
 }

@@ -3,6 +3,7 @@ import Base
 import CommandLines
 import EventLoops
 import MQTT
+import NodeSetup
 import PerfLoad
 
 /// Options for connecting to the broker. The short names match emqtt_bench's.
@@ -22,6 +23,9 @@ struct ConnectionArguments: ParsableArguments {
 
     @Option(name: [.customShort("P"), .long], help: "Password.")
     var password: String?
+
+    @Option(help: "CSV file with a user and a password for each client.", completion: .file())
+    var credentials: String?
 
     @Option(name: [.short, .customLong("keepalive")], help: "Keep alive, such as 60s.")
     var keepAlive = Seconds(300)
@@ -66,6 +70,9 @@ struct ConnectionArguments: ParsableArguments {
     @Option(name: .customLong("server-name"), help: "Name expected in the server's certificate.")
     var serverName: String?
 
+    @Option(help: "TLS key exchange group, such as X25519 or P-384.")
+    var tlsGroup: String?
+
     @Flag(help: "Does not verify the server's certificate.")
     var insecure = false
 
@@ -96,6 +103,13 @@ struct ConnectionArguments: ParsableArguments {
         target.version = version
         target.username = username.map { TextPattern($0) }
         target.password = password
+        if let credentials {
+            target.logins = try LoginFile.logins(
+                FileBytes.read(credentials, limit: 256 << 20), path: credentials)
+            guard !target.logins.isEmpty else {
+                throw ValidationError("\(credentials) has no users")
+            }
+        }
         guard let keepAlive = UInt16(exactly: keepAlive.count) else {
             throw ValidationError("--keepalive must be at most 65535s")
         }
@@ -126,6 +140,7 @@ struct ConnectionArguments: ParsableArguments {
     private func tlsOptions() -> TLSClientOptions {
         var options = TLSClientOptions(authorities: authorities)
         options.verifiesServer = !insecure
+        options.groups = tlsGroup
         if let certificate, let key {
             options.certificate = TLSCertificateFiles(chain: certificate, key: key)
         }

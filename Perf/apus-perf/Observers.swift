@@ -5,14 +5,17 @@ import PerfReport
 
 /// Reports a run to the terminal and to a file.
 final class Observers: RunObserver {
-    private let terminal: TerminalLines?
+    private var terminal: TerminalLines?
     private let file: TextOutput?
     private let name: String?
     private var outcome: LoadOutcome?
+    /// The latest run, for its report.
+    private(set) var record: RunRecord?
 
     init(_ arguments: RunArguments) throws {
         terminal = arguments.quiet ? nil : TerminalLines()
         name = arguments.name
+        Interruption.enable()
         file = try arguments.json.map { path in
             guard let file = TextOutput(appendingTo: path) else {
                 throw ValidationError("--json: \(path) cannot be written")
@@ -25,26 +28,33 @@ final class Observers: RunObserver {
 
     func head(_ head: RunHead) {
         var head = head
+        terminal?.showsClients = head.scenario == "run"
         if let name { head.name = name }
         head.options = Redaction.arguments(Array(CommandLine.arguments.dropFirst()))
         head.commit = SourceCommit.ofThisProgram()
         if let pid = head.broker.pid { head.broker.describe(process: pid) }
         head.startedAt = Date().ISO8601Format()
+        record = RunRecord(head: head)
         write(.head(head))
     }
 
     func sample(_ sample: RunSample) {
         terminal?.sample(sample)
+        record?.samples.append(sample)
         write(.sample(sample))
     }
 
     func fault(_ fault: RunFault) {
         terminal?.phase(fault.text)
+        record?.faults.append(fault)
         write(.fault(fault))
     }
 
     func end(_ end: RunEnd, _ outcome: LoadOutcome) {
         self.outcome = outcome
+        var end = end
+        if !outcome.negotiated.isEmpty { end.tls = outcome.negotiated }
+        record?.end = end
         terminal?.end(end, outcome)
         write(.end(end))
     }
@@ -63,18 +73,26 @@ final class Observers: RunObserver {
     }
 
     func finish(_ end: RunEnd, _ outcome: LoadOutcome) throws {
-        if outcome.isFaulty(end) { throw ExitCode(1) }
+        if Interruption.hasOccurred { throw ExitCode(130) }
+        if end.checks?.contains(where: { !$0.passed }) ?? outcome.isFaulty(end) {
+            throw ExitCode(1)
+        }
     }
 }
 
 /// Prints a run for a person to read: one line per second, and a summary table at the end.
 struct TerminalLines {
+    var showsClients = false
+
     func phase(_ text: String) { line("-- " + text) }
 
     func sample(_ sample: RunSample) {
         var text = Self.number(sample.atSeconds, 0, 5) + "s"
         text += "  sent " + Self.number(Double(sample.sent), 0, 9)
         text += "  received " + Self.number(sample.receivedPerSecond, 0, 9) + "/s"
+        if showsClients {
+            text += "  clients " + Self.number(Double(sample.connections ?? 0), 0, 6)
+        }
         if let latency = sample.latency {
             text += "  p50 " + Self.time(latency.p50) + "  p99 " + Self.time(latency.p99)
         }
@@ -95,6 +113,7 @@ struct TerminalLines {
                 "connections   \(end.connections ?? 0) open, opened at "
                     + Self.number(rate, 0, 0) + "/s")
         }
+        for agreed in end.tls ?? [] { line("TLS           " + agreed) }
         if let refused = end.connectsRefused { line("refused       \(refused) connections") }
         if let storing = end.storing { line("stored        " + Self.cost(storing)) }
         if let latency = end.latency { line("latency       " + Self.curve(latency)) }
@@ -130,6 +149,27 @@ struct TerminalLines {
         memory(end)
         for owner in end.bytesByOwner ?? [] { line(Self.owner(owner, end.connections ?? 0)) }
         for warning in end.warnings ?? [] { line("warning: \(warning)") }
+        if let groups = end.groups, let checks = end.checks { scenario(groups, checks) }
+    }
+
+    private func scenario(_ groups: [RunGroup], _ checks: [RunCheck]) {
+        let rows =
+            [["group"] + RunGroup.columns + ["latency p99"]]
+            + groups.map { group -> [String] in
+                let counts = RunGroup.columns.map { "\(group.counts[$0] ?? 0)" }
+                return [group.name] + counts + [group.latency.map { Self.time($0.p99) } ?? "-"]
+            }
+        let widths = rows[0].indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
+        line("")
+        for row in rows { line(zip(row, widths).map { $0.fitted(to: $1) }.joined(separator: "  ")) }
+        line("")
+        for check in checks {
+            line("\(check.passed ? "ok    " : "FAILED") \(check.condition): \(check.found)")
+        }
+        line(
+            "The scenario "
+                + (Interruption.hasOccurred
+                    ? "was interrupted." : checks.allSatisfy(\.passed) ? "passed." : "failed."))
     }
 
     private func messages(_ end: RunEnd) {
@@ -137,6 +177,11 @@ struct TerminalLines {
             "received      \(end.received) of \(end.expected), \(end.lost) lost, "
                 + "\(end.duplicates) duplicates, \(end.orderViolations) out of order, "
                 + "\(end.misrouted ?? 0) misrouted, \(end.corrupt ?? 0) corrupt")
+        if let allowed = end.allowedDuplicates, let open = end.unacknowledged, allowed + open > 0 {
+            line(
+                "not lost      \(open) never acknowledged; \(allowed) of the duplicates are allowed"
+            )
+        }
         line(
             "rate          " + Self.number(end.receivedPerSecond, 0, 0) + "/s received, "
                 + "\(end.sent) sent")

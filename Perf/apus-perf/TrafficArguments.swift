@@ -77,6 +77,11 @@ struct TrafficArguments: ParsableArguments {
     @Option(name: [.short, .long], help: "Payload size in bytes, at least 16.")
     var size = 64
 
+    @Option(
+        name: [.short, .long], help: "Payload text instead of -s: %i %c %u %s %rand_N %time %stamp."
+    )
+    var message: String?
+
     @Flag(name: [.short, .long], help: "Publishes retained messages.")
     var retain = false
 
@@ -125,7 +130,7 @@ struct TrafficArguments: ParsableArguments {
 extension LoadOptions {
     /// Builds the options from parsed command line arguments.
     init(
-        _ connection: ConnectionArguments, _ run: RunArguments, _ traffic: TrafficArguments
+        _ connection: ConnectionArguments, _ run: RunArguments, _ traffic: TrafficArguments?
     ) throws {
         self.init(target: try connection.target())
         connectsPerSecond =
@@ -151,7 +156,7 @@ extension LoadOptions {
         prefix = run.prefix
         brokerName = run.broker ?? ""
         brokerLoops = run.brokerLoops
-        try take(traffic)
+        if let traffic { try take(traffic) }
     }
 
     /// Converts `-I`, the interval of one publisher, to a total rate. The groups provide the number
@@ -178,6 +183,7 @@ extension LoadOptions {
         storesSessions = traffic.persistent
         crossesNodes = traffic.crossNodes
         payloadBytes = traffic.size
+        payload = traffic.message.map(PayloadTemplate.init)
         retain = traffic.retain
         window = min(max(traffic.window, 1), 65_535)
         lag = traffic.lag

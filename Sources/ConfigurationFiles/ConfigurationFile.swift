@@ -36,7 +36,7 @@ package struct ConfigurationFile {
     }
 
     /// Parses the bytes of a file. `path` is used in error messages.
-    /// With `allowsNestedLists`, a list of mappings becomes a map whose names are empty.
+    /// With `allowsNestedLists`, a list becomes a map whose names are empty.
     package static func parse(_ bytes: [UInt8], path: String, allowsNestedLists: Bool = false)
         throws(OptionError) -> OptionValue
     {
@@ -72,7 +72,7 @@ package struct ConfigurationFile {
             if scalar.text.isEmpty, !scalar.isPlain { return .cleared(mark(node.line)) }
             return .scalar(try text(of: scalar, line: node.line), mark(node.line))
         case .sequence(let sequence)
-        where allowsNestedLists && sequence.contains { $0.scalar == nil }:
+        where allowsNestedLists && !sequence.isEmpty:
             var items: [OptionEntry] = []
             for item in sequence {
                 items.append(

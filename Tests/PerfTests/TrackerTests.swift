@@ -50,7 +50,7 @@ struct TrackerTests {
             }
         }
         #expect(
-            trackers[0].overlap(with: trackers[1]) == sets[0].intersection(sets[1]).count)
+            sets[0].count(where: trackers[1].hasSeen) == sets[0].intersection(sets[1]).count)
         for tracker in trackers { tracker.free() }
     }
 

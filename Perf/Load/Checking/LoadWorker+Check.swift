@@ -14,20 +14,99 @@ extension LoadWorker {
         _ client: UnsafeMutablePointer<LoadClient>, _ payload: UnsafeRawBufferPointer,
         _ now: UInt64
     ) {
-        guard payload.count >= MessageStamp.size, let start = payload.baseAddress else {
-            state.pointee.counters.foreign += 1
-            return
-        }
-        let stamp = MessageStamp(start)
-        guard stamp.tag == tag, stamp.intended >= firstIntended else {
-            state.pointee.counters.foreign += 1
-            return
+        guard let stamp = binaryStamp(payload), let start = payload.baseAddress else {
+            return countForeign(client)
         }
         let group = groups + Int(client.pointee.group)
         if group.pointee.checks.kind != .anything {
             guard note(client, group, stamp) else { return }
         }
         if !isWhole(payload, start) { state.pointee.counters.corrupt += 1 }
+        countReceived(stamp, now)
+    }
+
+    /// Nil unless the payload begins with a stamp of this run.
+    @inline(__always)
+    func binaryStamp(_ payload: UnsafeRawBufferPointer) -> MessageStamp? {
+        guard payload.count >= MessageStamp.size, let start = payload.baseAddress else {
+            return nil
+        }
+        let stamp = MessageStamp(start)
+        // Text has no such small number.
+        return stamp.tag == tag && stamp.intended >= firstIntended && stamp.intended < 1 << 59
+            ? stamp : nil
+    }
+
+    private func countForeign(_ client: UnsafeMutablePointer<LoadClient>) {
+        state.pointee.counters.foreign += 1
+        guard plan.countsForeign else { return }
+        state.pointee.counters.received += 1
+        count(.received, client)
+    }
+
+    /// Like `check`, for a run with text payloads or a scenario.
+    func checkAny(
+        _ client: UnsafeMutablePointer<LoadClient>, _ payload: UnsafeRawBufferPointer,
+        isRetained: Bool, _ now: UInt64
+    ) {
+        if let stamp = binaryStamp(payload), let start = payload.baseAddress {
+            let isIntact =
+                payload.count == ledger?.payloadBytes(of: stamp.stream) && isWhole(payload, start)
+            return record(client, stamp, isIntact: isIntact, isRetained: isRetained, now)
+        }
+        let text = PayloadTemplate.read(payload)
+        guard let (stamp, isIntact) = text, stamp.tag == tag, stamp.intended >= firstIntended else {
+            let binary =
+                payload.count < MessageStamp.size ? nil : payload.baseAddress.map(MessageStamp.init)
+            let isLeftover = text != nil || binary.map { $0.intended < firstIntended } == true
+            return isLeftover ? state.pointee.counters.foreign += 1 : countForeign(client)
+        }
+        record(client, stamp, isIntact: isIntact, isRetained: isRetained, now)
+    }
+
+    func record(
+        _ client: UnsafeMutablePointer<LoadClient>, _ stamp: MessageStamp, isIntact: Bool,
+        isRetained: Bool, _ now: UInt64
+    ) {
+        let group = Int(client.pointee.group)
+        if !isIntact { countViolation(\.corrupt, client) }
+        guard let ledger else {
+            if groups[group].checks.kind == .anything || note(client, groups + group, stamp) {
+                countReceived(stamp, now)
+            }
+            return
+        }
+        switch ledger.note(stamp, by: client.pointee) {
+        case nil: return countViolation(\.misrouted, client)
+        case .impossible: return countViolation(\.corrupt, client)
+        case .duplicate: return isRetained ? () : countDuplicate(client, stamp)
+        case .late: if !isRetained { countViolation(\.late, client) }
+        case .inOrder: break
+        }
+        ledger.tallies[group].received += 1
+        ledger.tallies[group].latency.record(now - min(now, stamp.intended))
+        countReceived(stamp, now)
+    }
+
+    private func countViolation(
+        _ kind: WritableKeyPath<LoadCounters, UInt64>, _ client: UnsafeMutablePointer<LoadClient>
+    ) {
+        state.pointee.counters[keyPath: kind] += 1
+        count(.violations, client)
+    }
+
+    @inline(never)
+    private func countDuplicate(_ client: UnsafeMutablePointer<LoadClient>, _ stamp: MessageStamp) {
+        guard plan.mayRepeat(Int(stamp.stream), to: Int(client.pointee.group)) else {
+            return countViolation(\.duplicates, client)
+        }
+        state.pointee.counters.duplicates += 1
+        state.pointee.counters.repeats += 1
+        count(.duplicates, client)
+    }
+
+    @inline(__always)
+    private func countReceived(_ stamp: MessageStamp, _ now: UInt64) {
         state.pointee.counters.received += 1
         if isMeasured(stamp.intended) {
             let latency = now > stamp.intended ? now - stamp.intended : 0
@@ -56,7 +135,7 @@ extension LoadWorker {
                 state.pointee.counters.late += 1
             }
         case .duplicate:
-            state.pointee.counters.duplicates += 1
+            countDuplicate(client, stamp)
             return false
         case .impossible:
             state.pointee.counters.corrupt += 1

@@ -61,13 +61,15 @@ package struct StreamTracker {
         return (0..<Int(wordCount)).reduce(0) { $0 + missing[$1].nonzeroBitCount }
     }
 
-    /// The number of messages that both trackers have seen. In a shared group, each message must go
-    /// to only one member.
-    package func overlap(with other: StreamTracker) -> Int {
-        let end = min(next, other.next)
-        return (0..<end).reduce(0) {
-            $0 + (isMissing($1) || other.isMissing($1) ? 0 : 1)
-        }
+    package func hasSeen(_ sequence: UInt32) -> Bool { sequence < next && !isMissing(sequence) }
+
+    /// It must be freed too.
+    func copy() -> StreamTracker {
+        guard let missing else { return self }
+        var copy = self
+        copy.missing = .allocate(capacity: Int(wordCount))
+        copy.missing?.initialize(from: missing, count: Int(wordCount))
+        return copy
     }
 
     package func free() { missing?.deallocate() }

@@ -2,7 +2,7 @@ import Base
 import EventLoops
 import MQTT
 
-/// One client, stored as a plain 80-byte record in its loop's array.
+/// One client, stored as a plain record in its loop's array.
 ///
 /// ```
 ///  idle -> opening -> (upgrading) -> greeting -> (subscribing) -> ready -> idle
@@ -22,6 +22,13 @@ struct LoadClient {
     /// Whether all of the client's filters were acknowledged in this run, so that a persistent
     /// session still has them.
     var hasSubscribed = false
+    var usesFrames = false
+    /// In a scenario: whether the client is meant to be connected, is counted as pending, reads
+    /// nothing, and disconnects once it is ready.
+    var isWanted = false
+    var isPending = false
+    var isStalled = false
+    var isVisiting = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
     /// The index of the client's publisher, or -1.

@@ -16,7 +16,7 @@ extension LoadWorker {
         let position = Int(loop.slot(of: connection))
         guard position >= 0 else { return bytes.count }
         let client = clients + position
-        guard usesFrames else { return readPackets(client, bytes) }
+        guard client.pointee.usesFrames else { return readPackets(client, bytes) }
         var taken = 0
         if client.pointee.phase == .upgrading {
             guard let count = takeUpgrade(client, bytes) else { return 0 }
@@ -56,11 +56,19 @@ extension LoadWorker {
     ) -> Int {
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
         let now = clock
-        var offset = 0
-        defer { sendResponses(client) }
+        var offset = isPlain ? 0 : continueDownload(client, bytes)
+        var packets = 0
+        defer {
+            sendResponses(client)
+            if !isPlain { throttle(client, bytes: offset, packets: packets) }
+        }
         while true {
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: .max) {
-            case .needMore: return offset
+            case .needMore(let size):
+                if size > Download.bytesMin {
+                    offset += beginDownload(client, .init(rebasing: bytes[offset...]), size: size)
+                }
+                return offset
             case .fault(let fault):
                 refuse(client, "invalid packet from the broker: \(fault)")
                 return bytes.count
@@ -72,6 +80,7 @@ extension LoadWorker {
                     return bytes.count
                 }
                 offset += header.totalSize
+                packets &+= 1
             }
         }
     }
@@ -81,6 +90,7 @@ extension LoadWorker {
         _ client: UnsafeMutablePointer<LoadClient>, _ header: FixedHeader, _ bytes: RawSpan,
         _ now: UInt64
     ) throws(DecodeFault) {
+        let decodeOptions = groups[Int(client.pointee.group)].decodeOptions
         switch header.type {
         case .publish:
             let packet = try PublishPacket.decode(header, bytes, decodeOptions)
@@ -102,7 +112,7 @@ extension LoadWorker {
         switch packet {
         case .connack(let packet): handleConnack(client, packet)
         case .suback(let packet): subscribed(client, packet)
-        case .disconnect(let packet): exchange.note("DISCONNECT: \(packet.reasonCode)")
+        case .disconnect(let packet): note("DISCONNECT: \(packet.reasonCode)", client)
         case .unsuback, .pingresp: break
         case .connect, .publish, .acknowledgement, .subscribe, .unsubscribe, .pingreq, .auth:
             refuse(client, "unexpected packet type from the broker")
@@ -116,32 +126,42 @@ extension LoadWorker {
         _ client: UnsafeMutablePointer<LoadClient>, _ packet: PublishPacket, _ bytes: RawSpan,
         _ size: Int, _ now: UInt64
     ) {
-        switch packet.qos {
-        case .atMostOnce: break
-        case .atLeastOnce:
-            if groups[Int(client.pointee.group)].acknowledges {
-                acknowledge(.puback, packet.packetID)
-            }
-        case .exactlyOnce:
-            acknowledge(.pubrec, packet.packetID)
-            guard client.pointee.receivedIDs.insert(packet.packetID) else {
-                state.pointee.counters.redelivered += 1
-                return
-            }
-        }
+        guard accept(client, packet.qos, packet.packetID) else { return }
         state.pointee.counters.receivedBytes += UInt64(size)
         if packet.retain { state.pointee.counters.retainedReceived += 1 }
         bytes.withUnsafeBytes { bytes in
-            check(
-                client, UnsafeRawBufferPointer(rebasing: bytes[packet.payload.range]), now)
+            let payload = UnsafeRawBufferPointer(rebasing: bytes[packet.payload.range])
+            if isPlain {
+                check(client, payload, now)
+            } else {
+                checkAny(client, payload, isRetained: packet.retain, now)
+            }
         }
     }
 
+    /// Acknowledges a message. Returns false if it is a QoS 2 message that the client has already.
     @inline(__always)
-    private func acknowledge(_ type: PacketType, _ packetID: UInt16) {
-        let version = plan.target.version
+    func accept(_ client: UnsafeMutablePointer<LoadClient>, _ qos: QoS, _ packetID: UInt16) -> Bool
+    {
+        switch qos {
+        case .atMostOnce: break
+        case .atLeastOnce:
+            if groups[Int(client.pointee.group)].acknowledges { acknowledge(.puback, packetID) }
+        case .exactlyOnce:
+            acknowledge(.pubrec, packetID)
+            guard client.pointee.receivedIDs.insert(packetID) else {
+                state.pointee.counters.redelivered += 1
+                return false
+            }
+        }
+        return true
+    }
+
+    @inline(__always)
+    func acknowledge(_ type: PacketType, _ packetID: UInt16) {
+        // A success has the same four bytes in every version.
         state.pointee.responses.append(count: 4) {
-            _ = AckEncoding.write(type, version, packetID: packetID, reasonCode: .success, to: $0)
+            _ = AckEncoding.write(type, .v311, packetID: packetID, reasonCode: .success, to: $0)
         }
     }
 
@@ -158,11 +178,15 @@ extension LoadWorker {
         _ client: UnsafeMutablePointer<LoadClient>, _ type: PacketType, _ packet: AckPacket,
         _ now: UInt64
     ) {
+        if !isPlain, ledger != nil, packet.packetID == Self.birthID {
+            return finishBirth(client, type, packet)
+        }
         guard client.pointee.publisher >= 0 else {
             return refuse(client, "acknowledgement for a client that does not publish")
         }
         let publisher = publishers + Int(client.pointee.publisher)
-        let isRefused = packet.reasonCode.rawValue >= 0x80
+        // A repeated PUBREL may get a PUBCOMP with a failure code.
+        let isRefused = packet.reasonCode.rawValue >= 0x80 && type != .pubcomp
         let step: PacketIDWindow.Step
         if type == .pubrec, !isRefused {
             step = publisher.pointee.window.release(packet.packetID)
@@ -178,12 +202,17 @@ extension LoadWorker {
             state.pointee.counters.unacknowledged -= 1
             if isRefused {
                 state.pointee.counters.refused += 1
-                exchange.note("PUBLISH refused: \(packet.reasonCode)")
+                note("PUBLISH refused: \(packet.reasonCode)", client)
+                state.pointee.refused[Int(publisher.pointee.stream), default: []].append(
+                    publisher.pointee.window.sequence(of: packet.packetID))
             }
             if isMeasured(intended) {
                 let latency = now > intended ? now - intended : 0
                 state.pointee.acknowledgement.record(latency)
                 state.pointee.intervalAcknowledgement.record(latency)
+                if !isPlain {
+                    ledger?.tallies[Int(client.pointee.group)].acknowledgement.record(latency)
+                }
             }
             activate(client.pointee.publisher)
         }

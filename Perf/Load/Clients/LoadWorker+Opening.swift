@@ -14,6 +14,10 @@ extension LoadWorker {
                 state.pointee.openingCount < plan.openingMax
             {
                 let position = Int(group.pointee.clientBase + group.pointee.openNext)
+                if ledger != nil, !clients[position].isPending {
+                    group.pointee.openNext += 1
+                    continue
+                }
                 let wait = group.pointee.openStep * Double(clients[position].index)
                 let due = group.pointee.openStart &+ UInt64(wait)
                 guard due <= now else {
@@ -34,16 +38,19 @@ extension LoadWorker {
 
     /// Retries a client, regardless of the limit on concurrent connection attempts.
     func reopen(_ position: Int) {
+        guard ledger == nil || clients[position].isWanted else { return }
         if !state.pointee.isFinishing, clients[position].phase == .idle { open(position) }
     }
 
     private func open(_ position: Int) {
         let client = clients + position
-        let target = plan.target
+        let (target, contexts) = (
+            plan.target(of: Int(client.pointee.group)), tls[Int(client.pointee.group)]
+        )
         let index = Int(client.pointee.index)
         var options = ConnectOptions()
         options.timeout = target.connectTimeout
-        options.tls = tls
+        options.tls = contexts.isEmpty ? nil : contexts[index % contexts.count]
         options.serverName = target.serverName
         if !target.sources.isEmpty {
             options.source = PeerAddress(target.sources[index % target.sources.count], port: 0)
@@ -58,6 +65,7 @@ extension LoadWorker {
         case .started(let id):
             client.pointee.connection = id
             loop.setSlot(id, Int32(position))
+            if ledger != nil { limitReceiveBuffer(client) }
         case .failed(let failure): failed(position, "\(failure)")
         }
     }
@@ -68,7 +76,7 @@ extension LoadWorker {
     }
 
     /// Handles a client that failed to become ready or lost its connection.
-    private func failed(_ position: Int, _ reason: String) {
+    private func failed(_ position: Int, _ reason: String?) {
         let client = clients + position
         if client.pointee.phase != .closing, client.pointee.phase != .ready {
             state.pointee.openingCount -= 1
@@ -77,22 +85,35 @@ extension LoadWorker {
         let wasWanted = client.pointee.phase != .closing
         client.pointee.phase = .idle
         client.pointee.connection = .none
-        guard wasWanted else { return }
-        exchange.note(reason)
+        guard wasWanted else {
+            if client.pointee.isWanted { retry(position) }
+            return
+        }
+        if let reason { note(reason, client) }
         if wasReady {
             state.pointee.counters.lost += 1
+            count(.disconnects, client)
+            setPending(client, client.pointee.isWanted)
         } else {
             state.pointee.counters.openFailures += 1
             client.pointee.openings &+= 1
         }
-        guard Int(client.pointee.attempts) < plan.target.retries, !state.pointee.isFinishing
+        guard
+            ledger == nil
+                ? Int(client.pointee.attempts) < plan.target.retries : client.pointee.isWanted,
+            !state.pointee.isFinishing
         else {
             state.pointee.counters.abandoned += 1
             return
         }
-        client.pointee.attempts += 1
+        if client.pointee.attempts < .max { client.pointee.attempts += 1 }
+        retry(position)
+    }
+
+    private func retry(_ position: Int) {
+        let doublings = ledger == nil ? 0 : min(max(Int(clients[position].attempts) - 1, 0), 3)
         // Add jitter, so that clients that were disconnected together do not reconnect together.
-        let delay = plan.target.retryDelay.nanoseconds
+        let delay = plan.target.retryDelay.nanoseconds << doublings
         let chance = Int64(state.pointee.random.below(Int(max(delay, 1))))
         _ = loop.schedule(
             at: loop.now + .nanoseconds(delay / 2 + chance), token: UInt64(position))
@@ -107,12 +128,19 @@ extension LoadWorker {
         let now = clock
         state.pointee.opening.record(now &- client.pointee.since)
         client.pointee.since = now
-        if let path = plan.target.webSocketPath {
+        let target = plan.target(of: Int(client.pointee.group))
+        if !Swift.exchange(&groups[Int(client.pointee.group)].hasNotedTLS, with: true),
+            let agreed = loop.tlsParameters(of: connection)
+        {
+            let text = "\(agreed.version), \(agreed.cipher), group \(agreed.group ?? "none")"
+            exchange.negotiated.withLock { _ = $0.insert(text) }
+        }
+        if let path = target.webSocketPath {
             client.pointee.phase = .upgrading
             state.pointee.scratch.removeAll()
             ClientFrameEncoder.appendRequest(
-                path: path, host: plan.target.serverName, key: Self.upgradeKey,
-                subprotocols: plan.target.version == .v31 ? "mqttv3.1" : "mqtt",
+                path: path, host: target.serverName, key: Self.upgradeKey,
+                subprotocols: target.version == .v31 ? "mqttv3.1" : "mqtt",
                 to: &state.pointee.scratch)
             loop.append(connection, state.pointee.scratch.bytes)
         } else {
@@ -153,11 +181,24 @@ extension LoadWorker {
         let values = group.values(
             Int(client.pointee.index), plan.target, &state.pointee.random)
         let forgets = groups[Int(client.pointee.group)].forgets
+        let target = group.target ?? plan.target
         var packet = ConnectPacket(
-            version: plan.target.version, cleanStart: group.cleanStart || forgets,
-            keepAlive: plan.target.keepAlive, clientID: values.clientID)
-        if plan.target.username != nil { packet.username = values.username }
-        packet.password = plan.target.password.map { Array($0.utf8) }
+            version: target.version, cleanStart: group.cleanStart || forgets,
+            keepAlive: target.keepAlive, clientID: values.clientID)
+        if target.username != nil || !target.logins.isEmpty { packet.username = values.username }
+        packet.password = target.password.map {
+            target.expandsSecrets
+                ? TextPattern($0).text(values, &state.pointee.random) : Array($0.utf8)
+        }
+        if !target.logins.isEmpty {
+            packet.password = Array(target.logins[Int(client.pointee.index)].password.utf8)
+        }
+        if let will = group.will, !forgets {
+            packet.will = WillMessage(
+                topic: will.topic.text(values, &state.pointee.random),
+                payload: will.payload.text(values, &state.pointee.random), qos: will.qos,
+                retain: will.retain)
+        }
         if group.guessesPasswords { packet.password = Array("\(state.pointee.random.next())".utf8) }
         packet.properties.sessionExpiryInterval = forgets ? 0 : group.sessionExpiry
         client.pointee.phase = .handshake
@@ -165,21 +206,43 @@ extension LoadWorker {
         send(client) { packet.encode(into: &$0) }
     }
 
+    private static let loginRefusals: [ReasonCode] = [
+        .clientIdentifierNotValid, .badUserNameOrPassword, .notAuthorized, .banned,
+    ]
+
     /// Handles CONNACK.
     func handleConnack(_ client: UnsafeMutablePointer<LoadClient>, _ packet: ConnackPacket) {
         guard client.pointee.phase == .handshake else {
             return refuse(client, "unexpected CONNACK")
         }
         guard packet.reasonCode == .success else {
+            if Self.loginRefusals.contains(packet.reasonCode) {
+                state.pointee.counters.loginsRefused += 1
+                count(.refusedLogins, client)
+                setWanted(client, false)
+            }
             return refuse(client, "CONNECT refused: \(packet.reasonCode)")
         }
         let now = clock
         state.pointee.connack.record(now &- client.pointee.since)
         client.pointee.since = now
         if packet.sessionPresent { state.pointee.counters.sessionsPresent += 1 }
-        resetPublisher(client, receiveMaximum: Int(packet.properties.receiveMaximum))
+        if !packet.sessionPresent {
+            client.pointee.receivedIDs.free()
+            client.pointee.receivedIDs = PacketIDBits()
+        }
         let group = plan.groups[Int(client.pointee.group)]
         let forgets = groups[Int(client.pointee.group)].forgets
+        if !forgets {
+            // The birth message takes one place in the broker's window.
+            let room = Int(packet.properties.receiveMaximum) - (group.birth == nil ? 0 : 1)
+            resumePublisher(client, receiveMaximum: room, hasSession: packet.sessionPresent)
+            if let birth = group.birth { announce(birth, client) }
+            if !group.cleanStart, client.pointee.hasSubscribed, !packet.sessionPresent {
+                count(.lostSessions, client)
+            }
+        }
+        if !packet.sessionPresent { client.pointee.hasSubscribed = false }
         // A session left by an earlier run may have different filters, or none.
         let isSubscribed = packet.sessionPresent && client.pointee.hasSubscribed
         if group.subscriptions.isEmpty || isSubscribed || forgets {
@@ -197,6 +260,7 @@ extension LoadWorker {
         state.pointee.counters.ready += 1
         state.pointee.counters.opened += 1
         activate(client.pointee.publisher)
+        if ledger != nil { enterScenario(client) }
     }
 
     // MARK: Subscribing
@@ -225,7 +289,7 @@ extension LoadWorker {
                 packetID: packetID, entries: Array(entries.prefix(Self.filtersMax)))
             entries.removeFirst(request.entries.count)
             client.pointee.awaited += 1
-            send(client) { request.encode(plan.target.version, into: &$0) }
+            send(client) { request.encode(version(client), into: &$0) }
         }
     }
 
@@ -235,7 +299,8 @@ extension LoadWorker {
                 state.pointee.counters.subscriptions += 1
             } else {
                 state.pointee.counters.subscriptionsRefused += 1
-                exchange.note("SUBSCRIBE refused: \(code)")
+                count(.refusedFilters, client)
+                note("SUBSCRIBE refused: \(code)", client)
             }
         }
         guard client.pointee.phase == .subscribing else { return }
@@ -250,7 +315,7 @@ extension LoadWorker {
 
     func refuse(_ client: UnsafeMutablePointer<LoadClient>, _ reason: String) {
         state.pointee.counters.protocolErrors += 1
-        exchange.note(reason)
+        note(reason, client)
         loop.close(client.pointee.connection, afterFlush: false)
     }
 
@@ -259,28 +324,32 @@ extension LoadWorker {
         guard position >= 0 else { return }
         if clients[position].phase == .ready { state.pointee.counters.ready -= 1 }
         clients[position].awaited = 0
-        dropInFlight(clients + position)
-        failed(position, "connection closed: \(reason)")
+        if ledger != nil { leaveScenario(position) }
+        // `refuse` has noted why the generator closed it.
+        failed(position, reason == .closedByUs ? nil : "connection closed: \(reason)")
     }
 
     func closeGroup(_ number: Int, isAbrupt: Bool) {
         let group = groups[number]
         for position in group.clientBase..<group.clientBase + group.clientCount {
-            let client = clients + Int(position)
-            switch client.pointee.phase {
-            case .idle, .closing: continue
-            case .ready: state.pointee.counters.ready -= 1
-            case .opening, .upgrading, .handshake, .subscribing: state.pointee.openingCount -= 1
-            }
-            if client.pointee.phase == .ready, !isAbrupt {
-                send(client) { writer in
-                    DisconnectPacket(reasonCode: .success).encode(
-                        plan.target.version, limit: .max, into: &writer)
-                }
-            }
-            client.pointee.phase = .closing
-            loop.close(client.pointee.connection, afterFlush: !isAbrupt)
+            close(clients + Int(position), isAbrupt: isAbrupt)
         }
+    }
+
+    func close(_ client: UnsafeMutablePointer<LoadClient>, isAbrupt: Bool) {
+        switch client.pointee.phase {
+        case .idle, .closing: return
+        case .ready: state.pointee.counters.ready -= 1
+        case .opening, .upgrading, .handshake, .subscribing: state.pointee.openingCount -= 1
+        }
+        if client.pointee.phase == .ready, !isAbrupt {
+            send(client) { writer in
+                DisconnectPacket(reasonCode: .success).encode(
+                    version(client), limit: .max, into: &writer)
+            }
+        }
+        client.pointee.phase = .closing
+        loop.close(client.pointee.connection, afterFlush: !isAbrupt)
     }
 
     // MARK: Pings
@@ -288,14 +357,27 @@ extension LoadWorker {
     /// Runs once a second and pings a fraction of the clients, so that each pings within its keep
     /// alive.
     func pingSome() {
-        let every = max(Int(plan.target.keepAlive) * 3 / 4, 1)
-        for position in stride(from: state.pointee.pingTick, to: clientCount, by: every)
-        where clients[position].phase == .ready {
-            send(clients + position) { PingEncoding.pingreq(into: &$0) }
-            state.pointee.counters.pings += 1
+        for number in plan.groups.indices where plan.target(of: number).keepAlive > 0 {
+            let (group, every) = (
+                groups[number], max(Int(plan.target(of: number).keepAlive) * 3 / 4, 1)
+            )
+            for offset in stride(
+                from: state.pointee.pingTick % every, to: Int(group.clientCount), by: every)
+            {
+                let client = clients + Int(group.clientBase) + offset
+                guard client.pointee.phase == .ready else { continue }
+                send(client) { PingEncoding.pingreq(into: &$0) }
+                state.pointee.counters.pings += 1
+            }
         }
-        state.pointee.pingTick = (state.pointee.pingTick + 1) % every
+        if ledger != nil { endSlowHandshakes() }
+        state.pointee.pingTick += 1
         _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
+    }
+
+    @inline(__always)
+    func version(_ client: UnsafeMutablePointer<LoadClient>) -> ProtocolVersion {
+        groups[Int(client.pointee.group)].decodeOptions.version
     }
 
     /// Sends a packet through the scratch buffer. Used for packets that do not need a fast path.
@@ -319,7 +401,7 @@ extension LoadWorker {
         _ write: (UnsafeMutableRawPointer) -> Void
     ) {
         let connection = client.pointee.connection
-        guard usesFrames else {
+        guard client.pointee.usesFrames else {
             write(room(connection, count))
             return loop.commitOutput(connection, count)
         }

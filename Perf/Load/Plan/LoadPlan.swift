@@ -19,10 +19,36 @@ package struct LoadPlan: Sendable {
     package var outputMax = 32 * 1024
     /// Whether payloads are compared byte by byte.
     package var comparesPayload = true
+    /// Set for a scenario file. It replaces the groups' expectations.
+    var routes: StreamRoutes?
+    /// Whether the run itself breaks connections or the broker, so that messages may be repeated.
+    var isDisturbed = false
+    /// Whether messages without a stamp of this run count as received.
+    var countsForeign = false
 
     package init(target: TargetOptions, groups: [ClientGroup]) {
         self.target = target
         self.groups = groups
+    }
+
+    func target(of group: Int) -> TargetOptions { groups[group].target ?? target }
+
+    func publisher(of stream: Int) -> Int? {
+        groups.firstIndex {
+            $0.publishing.map { stream >= $0.firstStream && stream < $0.firstStream + $0.streams }
+                == true
+        }
+    }
+
+    /// Whether MQTT allows the group to get a message of the stream twice.
+    func mayRepeat(_ stream: Int, to group: Int) -> Bool {
+        let sender = publisher(of: stream).map { groups[$0] }
+        let isAtLeastOnce = groups[group].subscriptions.contains { $0.qos == .atLeastOnce }
+        switch sender?.publishing?.qos {
+        case .atMostOnce: return false
+        case .atLeastOnce: return true
+        case .exactlyOnce, nil: return isAtLeastOnce || sender?.cleanStart == true
+        }
     }
 
     /// The size of every payload, if all publishers use the same size.
@@ -39,9 +65,7 @@ package struct LoadPlan: Sendable {
     /// Whether the group must receive every message of a stream, because both sides use QoS 1 or 2.
     /// For an external publisher, only the subscriber's QoS is known.
     func promises(_ stream: Int, to group: Int) -> Bool {
-        let publishing = groups.compactMap(\.publishing).first {
-            stream >= $0.firstStream && stream < $0.firstStream + $0.streams
-        }
+        let publishing = publisher(of: stream).flatMap { groups[$0].publishing }
         return groups[group].subscriptions.allSatisfy { $0.qos > .atMostOnce }
             && publishing.map { $0.qos > .atMostOnce } ?? true
     }
@@ -62,6 +86,10 @@ package struct TargetOptions: Sendable {
     package var version = ProtocolVersion.v311
     package var username: TextPattern?
     package var password: String?
+    /// If not empty, client `i` of a group uses login `i`, and not `username` and `password`.
+    package var logins: [(user: String, password: String)] = []
+    /// Whether `password` and the paths of the client certificate are patterns.
+    package var expandsSecrets = false
     /// Seconds; 0 for none.
     package var keepAlive: UInt16 = 300
     package var connectTimeout = Duration.seconds(10)
@@ -102,11 +130,34 @@ package struct ClientGroup: Sendable {
     package var acknowledges = true
     /// Whether each connection attempt sends a new random password.
     package var guessesPasswords = false
+    /// Replaces the plan's target.
+    package var target: TargetOptions?
+    package var will: StatusMessage?
+    /// Published after each CONNACK.
+    package var birth: StatusMessage?
+    /// The bytes and messages that each client reads in a second; 0 for no limit.
+    package var reading = (bytes: 0.0, messages: 0.0)
+    /// Groups exchange messages only if this is equal.
+    package var tenant = ""
+    /// The share of the clients that are connected together. The others only leave their sessions.
+    var connectedPercent = 100.0
 
     package init(name: String, count: Int, clientID: TextPattern) {
         self.name = name
         self.count = count
         self.clientID = clientID
+    }
+}
+
+/// A will or a birth message. It is not checked.
+package struct StatusMessage: Sendable {
+    package var topic: TextPattern
+    package var payload: TextPattern
+    package var qos = QoS.atLeastOnce
+    package var retain = false
+
+    package init(topic: TextPattern, payload: TextPattern) {
+        (self.topic, self.payload) = (topic, payload)
     }
 }
 
@@ -133,6 +184,8 @@ package struct PublishPlan: Sendable {
     package var retain = false
     /// At least `MessageStamp.size`.
     package var payloadBytes = 64
+    /// Replaces the binary payload.
+    package var payload: PayloadTemplate?
     /// For QoS 1 and 2: the maximum number of messages in flight.
     package var window = 100
     /// For QoS 0: the maximum number of messages that were sent but not yet received; 0 for no

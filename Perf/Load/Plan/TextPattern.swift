@@ -1,4 +1,5 @@
 import Base
+import CLinux
 
 /// A client id, topic or filter with placeholders, in emqtt_bench's notation.
 ///
@@ -15,16 +16,21 @@ package struct TextPattern: Sendable, Equatable {
         case username
         case sequence
         case random(Int)
+        /// Milliseconds since 1970.
+        case time
     }
+
+    private static let bootTime = apus_wall_clock() - apus_boot_clock()
 
     let parts: [Part]
 
-    package init(_ text: String) {
+    /// With `hasTime`, `%time` is a placeholder too.
+    package init(_ text: String, hasTime: Bool = false) {
         var parts: [Part] = []
         var literal: [UInt8] = []
         var rest = Array(text.utf8)[...]
         while let byte = rest.first {
-            guard byte == UInt8(ascii: "%"), let (part, count) = Self.position(rest) else {
+            guard byte == UInt8(ascii: "%"), let (part, count) = Self.position(rest, hasTime) else {
                 literal.append(byte)
                 rest = rest.dropFirst()
                 continue
@@ -39,7 +45,8 @@ package struct TextPattern: Sendable, Equatable {
     }
 
     /// Returns the placeholder at the start of the text and its length in bytes.
-    private static func position(_ text: ArraySlice<UInt8>) -> (Part, Int)? {
+    private static func position(_ text: ArraySlice<UInt8>, _ hasTime: Bool) -> (Part, Int)? {
+        if hasTime, text.starts(with: "%time".utf8) { return (.time, 5) }
         guard text.count >= 2 else { return nil }
         switch text[text.startIndex + 1] {
         case UInt8(ascii: "i"): return (.number, 2)
@@ -64,7 +71,7 @@ package struct TextPattern: Sendable, Equatable {
         parts.allSatisfy {
             switch $0 {
             case .literal, .number, .numberModulo, .clientID, .username: true
-            case .sequence, .random: false
+            case .sequence, .random, .time: false
             }
         }
     }
@@ -84,6 +91,9 @@ package struct TextPattern: Sendable, Equatable {
                 writer.append(decimal: UInt64(values.number % divisor))
             case .clientID: writer.append(values.clientID)
             case .username: writer.append(values.username)
+            case .time:
+                writer.append(
+                    decimal: (Self.bootTime + (values.intended ?? apus_boot_clock())) / 1_000_000)
             case .sequence: writer.append(decimal: values.sequence)
             case .random(let bound): writer.append(decimal: UInt64(random.below(bound) + 1))
             }
@@ -104,6 +114,8 @@ package struct PatternValues: Sendable {
     package var clientID: [UInt8] = []
     package var username: [UInt8] = []
     package var sequence: UInt64 = 0
+    /// When the message was due, by the boot clock; nil for now.
+    var intended: UInt64?
 
     package init(number: Int) { self.number = number }
 }

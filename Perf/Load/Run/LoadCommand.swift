@@ -15,6 +15,12 @@ enum LoadCommand: Sendable {
     case sample
     /// Closes the group's connections, with DISCONNECT or abruptly without it.
     case close(group: Int, isAbrupt: Bool)
+    /// Changes the rate of a group's open loop, or starts it.
+    case pace(group: Int, perSecond: Double, from: Instant)
+    /// Acts on the clients of a group whose indices are in `clients`.
+    case direct(ClientAction, group: Int, clients: Range<Int>, perSecond: Double)
+    /// Hands over the results so far, as if the run ended now.
+    case audit
     case finish
 }
 
@@ -35,13 +41,22 @@ final class LoadExchange: @unchecked Sendable {
     /// The number of received messages by loop and stream, for lag windows that span loops.
     let progress: AtomicCells
     let streamCount: Int
+    /// For a scenario: the messages sent by stream, and by group the clients that are not yet
+    /// ready.
+    let sent: AtomicCells
+    let pending: AtomicCells
+    /// The TLS version, cipher and group of each group's first connection.
+    let negotiated = Guarded<Set<String>>([])
     /// A message with an earlier intended time belongs to an earlier run, even if that run used the
     /// same seed.
     let firstIntended: UInt64
     static let counterStride = (LoadCounters.wordCount + 15) & ~7
     static let failureKindsMax = 64
 
-    init(loops: Int, streamCount: Int, firstIntended: UInt64) {
+    init(_ plan: LoadPlan, streamCount: Int, firstIntended: UInt64) {
+        let loops = plan.loops
+        sent = AtomicCells(count: (plan.routes?.senders.count ?? 0) + 1)
+        pending = AtomicCells(count: plan.groups.count + 1)
         self.streamCount = streamCount
         self.firstIntended = firstIntended
         counters = AtomicCells(count: loops * Self.counterStride)
@@ -78,6 +93,9 @@ struct LoopResult: @unchecked Sendable {
     /// The number of messages that this loop's publishers sent, by stream.
     var sent: [(stream: Int, count: UInt32)] = []
     var trackers: [TrackedStream] = []
+    /// By stream, the messages that are in flight or were refused.
+    var unconfirmed: [Int: [UInt32]] = [:]
+    var tallies: [GroupTally] = []
     var loopCounters: (turns: UInt64, reads: UInt64, sends: UInt64) = (0, 0, 0)
 }
 
@@ -88,4 +106,10 @@ struct TrackedStream {
     /// The subscribers' group.
     var group: Int
     var tracker: StreamTracker
+    /// The messages that the subscriber is not owed, in ascending order.
+    var excused: [Range<UInt32>] = []
+    /// The messages that a shared group's member may have taken with it.
+    var abandoned: [Range<UInt32>] = []
+
+    func excuses(_ sequence: UInt32) -> Bool { excused.contains { $0.contains(sequence) } }
 }

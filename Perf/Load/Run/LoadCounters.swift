@@ -20,14 +20,23 @@ package struct LoadCounters: Sendable, Equatable {
     package var unsent: UInt64 = 0
     /// QoS 1 and 2 publishes that have received their final acknowledgement.
     package var acknowledged: UInt64 = 0
-    /// QoS 1 and 2 publishes that are still in flight on open connections.
+    /// QoS 1 and 2 publishes that are still in flight, or wait to be sent again.
     package var unacknowledged: UInt64 = 0
     /// Publishes that were acknowledged with a failure code.
     package var refused: UInt64 = 0
     package var received: UInt64 = 0
     package var receivedBytes: UInt64 = 0
+    /// The bytes of the large messages that are read in pieces.
+    package var downloadedBytes: UInt64 = 0
+    /// The ticks at which a slow reader was still busy with its input.
+    package var readingTicks: UInt64 = 0
     package var retainedReceived: UInt64 = 0
     package var duplicates: UInt64 = 0
+    /// Those of the duplicates that MQTT allows after a failure.
+    package var repeats: UInt64 = 0
+    /// Logins that the broker refused for their credentials.
+    package var loginsRefused: UInt64 = 0
+    package var commands: UInt64 = 0
     package var late: UInt64 = 0
     package var misrouted: UInt64 = 0
     package var corrupt: UInt64 = 0

@@ -15,6 +15,14 @@ package struct LoadOutcome: Sendable {
     /// Messages that were lost although both publisher and subscriber used QoS 1 or 2.
     package var lostPromised = 0
     package var duplicates = 0
+    package var allowedDuplicates = 0
+    /// Publishes of QoS 1 or 2 that were refused, or had no response by the end. They are not lost.
+    package var unconfirmed = 0
+    /// By group, for a scenario.
+    package var tallies: [GroupTally] = []
+    package var negotiated: [String] = []
+    /// Whether a subscriber lacks a message that the broker has not confirmed.
+    private var lacksUnconfirmed = false
     package var orderViolations = 0
     package var failures: [(text: String, count: Int)] = []
     package var turns: UInt64 = 0
@@ -25,14 +33,24 @@ package struct LoadOutcome: Sendable {
         _ results: [LoopResult], of plan: LoadPlan, failures: [(text: String, count: Int)]
     ) {
         self.failures = failures
+        if plan.routes != nil { tallies = plan.groups.map { _ in GroupTally() } }
         for result in results { add(result) }
+        allowedDuplicates = Int(counters.repeats)
         duplicates = Int(counters.duplicates)
         orderViolations = Int(counters.late)
         countLoss(results, of: plan)
+        guard counters.lost == 0, !plan.isDisturbed else { return }
+        // Nothing has failed, so there was no reason to repeat a message.
+        allowedDuplicates = 0
+        for group in tallies.indices {
+            let repeats = exchange(&tallies[group][.duplicates], with: 0)
+            tallies[group][.violations] += repeats
+        }
     }
 
     private mutating func add(_ result: LoopResult) {
         counters = counters.adding(result.counters)
+        for (group, tally) in result.tallies.enumerated() { tallies[group].add(tally) }
         latency.add(result.latency)
         acknowledgement.add(result.acknowledgement)
         sendDelay.add(result.sendDelay)
@@ -47,33 +65,27 @@ package struct LoadOutcome: Sendable {
     /// Each subscriber must have received every message of its streams. In a shared group, one
     /// member must have received each message.
     private mutating func countLoss(_ results: [LoopResult], of plan: LoadPlan) {
-        var sent: [Int: Int] = [:]
+        var senders: [Int: Sender] = [:]
         for result in results {
-            for stream in result.sent { sent[stream.stream, default: 0] += Int(stream.count) }
+            for (stream, count) in result.sent {
+                let open = result.unconfirmed[stream] ?? []
+                senders[stream] = (Int(count), open)
+                unconfirmed += open.count
+                guard !tallies.isEmpty, let group = plan.publisher(of: stream) else { continue }
+                tallies[group][.sent] += Int(count)
+                tallies[group][.unacknowledged] += open.count
+            }
         }
-        var shared: [Int: [TrackedStream]] = [:]
-        for tracked in results.flatMap(\.trackers) {
+        var shared: [[Int]: [TrackedStream]] = [:]
+        for tracked in results.lazy.flatMap(\.trackers) {
             if tracked.isShared {
-                shared[tracked.stream, default: []].append(tracked)
+                shared[[tracked.group, tracked.stream], default: []].append(tracked)
             } else {
-                count(
-                    tracked.tracker.distinctCount,
-                    of: sent[tracked.stream] ?? Self.minimumSentCount([tracked]), tracked, plan)
+                count([tracked], senders[tracked.stream], plan)
             }
         }
-        for (stream, members) in shared {
-            let trackers = members.map(\.tracker)
-            var distinct = trackers.reduce(0) { $0 + $1.distinctCount }
-            for first in trackers.indices {
-                for second in trackers.indices.dropFirst(first + 1) {
-                    let overlap = trackers[first].overlap(with: trackers[second])
-                    duplicates += overlap
-                    distinct -= overlap
-                }
-            }
-            count(distinct, of: sent[stream] ?? Self.minimumSentCount(members), members[0], plan)
-        }
-        for tracked in results.flatMap(\.trackers) { tracked.tracker.free() }
+        for members in shared.values { count(members, senders[members[0].stream], plan) }
+        for tracked in results.lazy.flatMap(\.trackers) { tracked.tracker.free() }
         if expected == 0 { expected = Int(counters.received) }
     }
 
@@ -83,21 +95,53 @@ package struct LoadOutcome: Sendable {
         members.reduce(1) { max($0, Int($1.tracker.next)) }
     }
 
-    private mutating func count(
-        _ distinct: Int, of sent: Int, _ tracked: TrackedStream, _ plan: LoadPlan
-    ) {
-        expected += sent
-        guard distinct < sent else { return }
-        lost += sent - distinct
-        if plan.promises(tracked.stream, to: tracked.group) { lostPromised += sent - distinct }
+    private typealias Sender = (count: Int, unconfirmed: [UInt32])
+
+    /// `members` are the trackers of one stream for one subscriber or shared group.
+    private mutating func count(_ members: [TrackedStream], _ sender: Sender?, _ plan: LoadPlan) {
+        let (stream, group) = (members[0].stream, members[0].group)
+        let abandoned = members.flatMap(\.abandoned)
+        func isSeen(_ sequence: UInt32) -> Bool {
+            members.contains { $0.tracker.hasSeen(sequence) }
+        }
+        func isExcused(_ sequence: UInt32) -> Bool {
+            members.allSatisfy { $0.excuses(sequence) }
+                || abandoned.contains { $0.contains(sequence) }
+        }
+        let copies = members.reduce(0) { $0 + $1.tracker.distinctCount }
+        let distinct =
+            members.count == 1
+            ? copies : (0..<UInt32(Self.minimumSentCount(members))).count(where: isSeen)
+        if copies > distinct {
+            let isAllowed = plan.mayRepeat(stream, to: group)
+            duplicates += copies - distinct
+            if isAllowed { allowedDuplicates += copies - distinct }
+            if !tallies.isEmpty {
+                tallies[group][isAllowed ? .duplicates : .violations] += copies - distinct
+            }
+        }
+        let sent = sender?.count ?? Self.minimumSentCount(members)
+        var owed = sent - (sender?.unconfirmed.count { !isSeen($0) && !isExcused($0) } ?? 0)
+        if owed < sent, plan.promises(stream, to: group) { lacksUnconfirmed = true }
+        for range in abandoned.isEmpty ? members[0].excused : [0..<UInt32.max] {
+            let count = range.clamped(to: 0..<UInt32(sent)).count { !isSeen($0) && isExcused($0) }
+            owed -= count
+            tallies[group][.excused] += count
+        }
+        expected += owed
+        guard distinct < owed else { return }
+        lost += owed - distinct
+        guard plan.promises(stream, to: group) else { return }
+        lostPromised += owed - distinct
+        if !tallies.isEmpty { tallies[group][.lost] += owed - distinct }
     }
 
     /// Whether the run violated a guarantee: a fault listed in `end`, abandoned clients,
     /// unacknowledged publishes, or loss at QoS 1 or 2.
     package func isFaulty(_ end: RunEnd) -> Bool {
-        end.duplicates > 0 || end.orderViolations > 0 || (end.misrouted ?? 0) > 0
+        end.duplicates > allowedDuplicates || end.orderViolations > 0 || (end.misrouted ?? 0) > 0
             || (end.corrupt ?? 0) > 0 || lostPromised > 0 || counters.abandoned > 0
-            || counters.unacknowledged > 0
+            || counters.unacknowledged > 0 || lacksUnconfirmed
     }
 }
 

@@ -26,11 +26,11 @@ package final class LoadRun {
         self.plan = plan
         let hasLag = plan.groups.contains { ($0.publishing?.lag ?? 0) > 0 }
         let exchange = LoadExchange(
-            loops: plan.loops, streamCount: hasLag ? plan.streamCount : 0,
+            plan, streamCount: hasLag ? plan.streamCount : 0,
             // External publishers may have started before this run.
             firstIntended: plan.streamCount > 0 ? apus_boot_clock() : 0)
         self.exchange = exchange
-        let tls = try plan.target.tls.map { try TLSContext.client($0) }
+        let tls = try plan.groups.map { try $0.makeContexts(plan.target) }
         var options = LoopOptions(poller: plan.poller, workers: plan.loops)
         // The broker may already be pinned, and the generator must not be forced onto the same CPU.
         options.pinsThreads = false
@@ -38,7 +38,9 @@ package final class LoadRun {
         options.gatherMax = .zero
         options.outputHigh = plan.outputMax
         options.outputLow = 0
-        options.tls.handshakesMax = max(plan.openingMax, 1) + 1
+        options.tls.handshakesMax =
+            plan.routes == nil
+            ? max(plan.openingMax, 1) + 1 : Int(clamping: DescriptorLimit.raise())
         let payload = plan.groups.compactMap { $0.publishing?.payloadBytes }.max() ?? 0
         options.inputLimit = max(payload * 2, 0) + (1 << 20)
         loops = try LoopGroup(options: options, listeners: []) { loop in
@@ -49,6 +51,12 @@ package final class LoadRun {
     deinit { if !isFinished { loops.stop(); loops.join() } }
 
     private static func check(_ plan: LoadPlan) throws(PlanError) {
+        guard !Interruption.hasOccurred else { throw PlanError(description: "interrupted") }
+        for (index, group) in plan.groups.enumerated()
+        where (1..<max(group.count, 1)).contains(plan.target(of: index).logins.count) {
+            throw PlanError(
+                description: "there are fewer credentials than the \(group.count) clients")
+        }
         guard plan.loops > 0, plan.loops <= 64 else {
             throw PlanError(description: "--loops must be between 1 and 64, not \(plan.loops)")
         }
@@ -68,7 +76,10 @@ package final class LoadRun {
             throw PlanError(
                 description: "too many publisher-subscriber pairs to track; use fewer clients")
         }
-        let clients = plan.groups.reduce(0) { $0 + $1.count }
+        let clients = plan.groups.reduce(0) { sum, group in
+            let connected = Int(Double(group.count) * group.connectedPercent / 100)
+            return sum + min(group.count, connected + plan.openingMax * plan.loops)
+        }
         guard clients + 64 <= DescriptorLimit.raise() else {
             throw PlanError(
                 description: "\(clients) clients exceed the open file limit; raise ulimit -n")
@@ -95,7 +106,14 @@ package final class LoadRun {
         give(.close(group: group, isAbrupt: isAbrupt))
     }
 
-    private func give(_ command: LoadCommand) {
+    /// Returns when every loop has carried the command out.
+    func perform(_ command: LoadCommand) {
+        give(command)
+        let count = exchange.commands.withLock { $0.count } * plan.loops
+        wait(.seconds(60)) { counters.commands >= count }
+    }
+
+    func give(_ command: LoadCommand) {
         exchange.commands.withLock { $0.append(command) }
         for handle in loops.handles { _ = handle.post([0]) }
     }
@@ -108,6 +126,9 @@ package final class LoadRun {
         LoadCounters.sum(
             exchange.counters, loops: plan.loops, stride: LoadExchange.counterStride)
     }
+
+    /// The clients of a scenario's group that are meant to be ready, and are still trying.
+    func pending(_ group: Int) -> Int { Int(truncatingIfNeeded: exchange.pending.load(group)) }
 
     /// Failure messages, most frequent first.
     package var failures: [(text: String, count: Int)] {
@@ -140,7 +161,9 @@ package final class LoadRun {
     /// Sleeps until the deadline. Unlike `wait`, it does not poll, so it takes no core from the
     /// broker or the loops during a measurement.
     package func pass(until deadline: Instant) {
-        while case let rest = deadline - now, rest > .zero { BlockingPool.pause(rest) }
+        while case let rest = deadline - now, rest > .zero, !Interruption.hasOccurred {
+            BlockingPool.pause(min(rest, .seconds(1)))
+        }
     }
 
     // MARK: Finishing
@@ -150,7 +173,19 @@ package final class LoadRun {
         give(.finish)
         loops.join()
         isFinished = true
-        let results = exchange.results.withLock { $0 }
-        return LoadOutcome(results, of: plan, failures: failures)
+        return takeResults()
+    }
+
+    /// The results of a scenario so far.
+    func audit() -> LoadOutcome {
+        perform(.audit)
+        return takeResults()
+    }
+
+    private func takeResults() -> LoadOutcome {
+        let results = exchange.results.withLock { Swift.exchange(&$0, with: []) }
+        var outcome = LoadOutcome(results, of: plan, failures: failures)
+        outcome.negotiated = exchange.negotiated.withLock { $0.sorted() }
+        return outcome
     }
 }

@@ -36,21 +36,26 @@ final class LoadWorker: LoopHandler {
     let tag: UInt8
     /// See `LoadExchange.firstIntended`.
     let firstIntended: UInt64
-    let tls: TLSContext?
-    let usesFrames: Bool
+    /// By group: see `ClientGroup.makeContexts`.
+    let tls: [[TLSContext]]
+    /// Set for a scenario.
+    let ledger: ScenarioLedger?
+    /// Whether all payloads are binary, and there is no scenario.
+    let isPlain: Bool
     /// See `LoadPlan.payloadBytes`; 0 if sizes differ.
     let payloadBytes: Int
-    let decodeOptions: DecodeOptions
 
     enum Timer {
         static let ping: UInt64 = 1 << 40
         static let tick: UInt64 = 2 << 40
+        /// Added to the position of a client that may read again.
+        static let read: UInt64 = 3 << 40
     }
 
     static let tickTime = Duration.milliseconds(100)
 
     init(
-        _ plan: LoadPlan, _ exchange: LoadExchange, tls: TLSContext?, on loop: EventLoop
+        _ plan: LoadPlan, _ exchange: LoadExchange, tls: [[TLSContext]], on loop: EventLoop
     ) {
         self.plan = plan
         self.exchange = exchange
@@ -59,9 +64,11 @@ final class LoadWorker: LoopHandler {
         number = Int(loop.worker.rawValue)
         tag = MessageStamp.tag(seed: plan.seed)
         firstIntended = exchange.firstIntended
-        usesFrames = plan.target.webSocketPath != nil
+        ledger = plan.routes.map {
+            ScenarioLedger($0, loop: Int(loop.worker.rawValue), of: plan.loops)
+        }
+        isPlain = plan.routes == nil && plan.groups.allSatisfy { $0.publishing?.payload == nil }
         payloadBytes = plan.payloadBytes ?? 0
-        decodeOptions = .client(plan.target.version)
         state = .allocate(capacity: 1)
         state.initialize(
             to: WorkerState(seed: plan.seed &+ UInt64(number) &* 0x9E37_79B9))
@@ -99,9 +106,7 @@ final class LoadWorker: LoopHandler {
 
     func started(_ loop: EventLoop) {
         _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
-        if plan.target.keepAlive > 0 {
-            _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
-        }
+        _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
     }
 
     func turnEnding() {
@@ -119,7 +124,9 @@ final class LoadWorker: LoopHandler {
         case Timer.ping: pingSome()
         case Timer.tick:
             freeStuckLags()
+            if loop.now < state.pointee.readingUntil { state.pointee.counters.readingTicks += 1 }
             _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
+        case Timer.read...: resumeReading(clients + Int(token - Timer.read))
         default: reopen(Int(token))
         }
     }
@@ -134,6 +141,7 @@ final class LoadWorker: LoopHandler {
         let new = exchange.commands.withLock { Array($0[seen...]) }
         state.pointee.commandsSeen += new.count
         for command in new { execute(command) }
+        state.pointee.counters.commands += UInt64(new.count)
     }
 
     func draining() {}
@@ -161,6 +169,14 @@ final class LoadWorker: LoopHandler {
         case .close(let group, let isAbrupt):
             groups[group].openNext = groups[group].clientCount
             closeGroup(group, isAbrupt: isAbrupt)
+        case .pace(let group, let perSecond, let start):
+            pace(group, perSecond: perSecond, from: start)
+        case .direct(let action, let group, let indices, let perSecond):
+            direct(action, group, indices, perSecond: perSecond)
+        case .audit:
+            excuseAbsent()
+            let result = makeResult()
+            exchange.results.withLock { $0.append(result) }
         case .finish: finish()
         }
         loop.requestTurn()
@@ -192,12 +208,18 @@ final class LoadWorker: LoopHandler {
         result.opening = state.pointee.opening
         result.connack = state.pointee.connack
         result.suback = state.pointee.suback
+        result.unconfirmed = state.pointee.refused
         let counters = loop.counters
         result.loopCounters = (counters.turns, counters.reads, counters.sends)
         for index in 0..<publisherCount {
             let publisher = publishers[index]
             result.sent.append(
                 (Int(publisher.stream), publisher.sequence &- publisher.uncounted))
+            let open = publisher.window.messages.filter { !$0.isReleased }.map(\.sequence)
+            if !open.isEmpty { result.unconfirmed[Int(publisher.stream), default: []] += open }
+        }
+        if let ledger {
+            (result.trackers, result.tallies) = (ledger.copyTrackers(), ledger.tallies)
         }
         for group in plan.groups.indices { appendTrackers(of: group, to: &result) }
         return result

@@ -1,4 +1,5 @@
 import Base
+import EventLoops
 import MQTT
 
 /// The memory layout of a loop's clients, publishers and trackers. They are counted first and then
@@ -35,6 +36,7 @@ struct WorkerLayout {
             openNext: Int32(own))
         state.checks = StreamCheck(group)
         state.acknowledges = group.acknowledges
+        state.decodeOptions = .client((group.target ?? plan.target).version)
         if state.checks.kind == .shared {
             state.checks.sharedBase = Int32(trackerCount)
             trackerCount += Int(state.checks.streams)
@@ -82,6 +84,7 @@ struct WorkerLayout {
             for position in 0..<Int(state.clientCount) {
                 let index = loop + position * plan.loops
                 var client = LoadClient(index: Int32(index), group: Int16(number))
+                client.usesFrames = plan.target(of: number).webSocketPath != nil
                 if state.publisherBase >= 0 {
                     client.publisher = state.publisherBase + Int32(position)
                 }
@@ -110,11 +113,13 @@ struct WorkerLayout {
                 var publisher = Publisher(
                     client: state.clientBase + Int32(position), ordinal: Int32(index),
                     stream: state.firstStream + UInt32(index))
-                if let publishing = group.publishing, publishing.topic.isFixed {
+                if let publishing = group.publishing, publishing.topic.isFixed,
+                    publishing.payload == nil
+                {
                     var topic = publishing.topic.text(
                         group.values(index, plan.target, &random), &random)
                     if state.topicsEach > 1 { topic += TopicCounter.level }
-                    publisher.adopt(topic, state, plan.target.version, &templates)
+                    publisher.adopt(topic, state, plan.target(of: number).version, &templates)
                 }
                 (slot + Int(state.publisherBase) + position).initialize(to: publisher)
             }
@@ -132,9 +137,29 @@ extension ClientGroup {
         _ index: Int, _ target: TargetOptions, _ random: inout SeededRandom
     ) -> PatternValues {
         var values = PatternValues(number: firstNumber + index)
+        let target = self.target ?? target
         if let username = target.username { values.username = username.text(values, &random) }
+        if index < target.logins.count { values.username = Array(target.logins[index].user.utf8) }
         values.clientID = clientID.text(values, &random)
         return values
+    }
+
+    /// One context for all clients, one for each if their certificates differ, or none without TLS.
+    func makeContexts(_ common: TargetOptions) throws -> [TLSContext] {
+        guard var options = (target ?? common).tls else { return [] }
+        guard target?.expandsSecrets == true, let files = options.certificate,
+            files.chain.contains("%")
+        else { return [try .client(options)] }
+        var random = SeededRandom(seed: 0)
+        return try (0..<count).map { index in
+            let paths = [files.chain, files.key].map {
+                String(
+                    decoding: TextPattern($0).text(values(index, common, &random), &random),
+                    as: UTF8.self)
+            }
+            options.certificate = TLSCertificateFiles(chain: paths[0], key: paths[1])
+            return try .client(options)
+        }
     }
 }
 

@@ -31,6 +31,13 @@ struct WorkerState: ~Copyable {
     /// here in this turn.
     var loopsToNotify: UInt64 = 0
     var commandsSeen = 0
+    var readingUntil = Instant.zero
+    /// By stream, the messages that the broker has refused.
+    var refused: [Int: [UInt32]] = [:]
+    /// By client, the large message that it is receiving.
+    var downloads: [Int: Download] = [:]
+    /// By group, the rates before the current one.
+    var earlierPaces: [Int: [Pace]] = [:]
     var pingTick = 0
     var isFinishing = false
     var finishBy = Instant.distantFuture
@@ -85,6 +92,8 @@ struct GroupState {
     /// Whether clients connect with a clean start in order to delete their persistent sessions.
     var forgets = false
     var acknowledges = true
+    var decodeOptions = DecodeOptions.client(.v311)
+    var hasNotedTLS = false
 
     // Publishing: values from the plan and the state of the current round.
     var qos = QoS.atMostOnce
@@ -102,9 +111,7 @@ struct GroupState {
     /// Whether publishing is open loop. The next message then belongs to publisher `member` in pass
     /// `cycle` over all publishers.
     var isPaced = false
-    var start: UInt64 = 0
-    /// Nanoseconds between two messages of the group.
-    var step = 0.0
+    var pace = Pace()
     var cycle: UInt32 = 0
     var member: Int32 = 0
     var countMax = UInt32.max
@@ -115,10 +122,22 @@ struct GroupState {
         return group
     }
 
-    /// The intended send time of a publisher's message. `count` is the message's number within the
-    /// round.
-    func intended(_ count: UInt32, _ ordinal: Int32) -> UInt64 {
-        start &+ UInt64((Double(count) * Double(total) + Double(ordinal)) * step)
+    /// The position of a publisher's message among those of the group. `count` is the message's
+    /// number within the round.
+    func position(_ count: UInt32, _ ordinal: Int32) -> Double {
+        Double(count) * Double(total) + Double(ordinal)
+    }
+}
+
+/// The intended send times of a group's messages, from the one at position `origin` on.
+struct Pace {
+    var start: UInt64 = 0
+    /// Nanoseconds between two messages.
+    var step = 0.0
+    var origin = 0.0
+
+    func time(of position: Double) -> UInt64 {
+        start &+ UInt64(min(max(position - origin, 0) * step, 1e18))
     }
 }
 

@@ -47,13 +47,14 @@ package struct Connections {
         let ownersBefore = MemoryOwners.read(broker.pids)
         let tablesBefore = options.admin?.memory()
         var sampler = SecondSampler(run, broker, observer, zero: run.now)
+        Interruption.expect()
         var results = try open(run, observer, &sampler)
         switch kind {
         case .open, .idle:
             observer.began("holding \(count) connections")
             run.wait(options.duration) {
                 sampler.sampleIfDue()
-                return false
+                return Interruption.hasOccurred
             }
         case .storm: results = try storm(run, observer, &sampler)
         }
@@ -66,6 +67,7 @@ package struct Connections {
         if broker.isWhole { price(&end, results, ownersBefore) }
         let lacksMemoryMetrics = tablesBefore.map { kind == .idle && !addTables(&end, $0) } ?? false
         let lost = run.counters.lost
+        if run.counters.abandoned > 0 { end.connectsRefused = Int(run.counters.abandoned) }
         let left = options.storesSessions ? Opening(run, options).forget(0) : nil
         let outcome = run.finish()
         end.isGeneratorBound = results.busiest.isLimit
@@ -107,7 +109,7 @@ package struct Connections {
         let before = run.counters.opened
         let start = run.now
         let (cpu, threads) = (CPUSpan(of: broker), ThreadSpan())
-        try Opening(run, options).open(0) { sampler.sampleIfDue() }
+        try Opening(run, options).open(0, allowsRefusals: true) { sampler.sampleIfDue() }
         let seconds = Double((run.now - start).nanoseconds) / 1e9
         return ConnectionMetrics(
             seconds: seconds, opened: run.counters.opened - before, cpu: cpu.elapsed(),
@@ -119,7 +121,7 @@ package struct Connections {
     ) throws -> ConnectionMetrics {
         var sum = ConnectionMetrics()
         let zero = run.now
-        for round in 1...max(rounds, 1) {
+        for round in 1...max(rounds, 1) where !Interruption.hasOccurred {
             let at = Double((run.now - zero).nanoseconds) / 1e9
             observer.fault(RunFault(atSeconds: at, text: "all clients disconnected"))
             Opening(run, options).close(0, isAbrupt: true)

@@ -22,6 +22,7 @@ package struct LoadOptions: Sendable {
     package var qos = QoS.atMostOnce
     package var subscribeQoS: QoS?
     package var payloadBytes = 64
+    package var payload: PayloadTemplate?
     package var window = 100
     package var lag = 0
     package var retain = false
@@ -74,6 +75,7 @@ package struct LoadOptions: Sendable {
         var plan = PublishPlan(topic: TextPattern(topic), qos: qos, streams: streams)
         plan.retain = retain
         plan.payloadBytes = max(payloadBytes, 16)
+        plan.payload = payload
         plan.window = window
         plan.lag = qos == .atMostOnce ? lag : 0
         return plan

@@ -52,6 +52,7 @@ struct Measurement {
         let start = run.now + .milliseconds(100)
         let from = start + options.warmUpSpan
         let until = from + options.duration
+        Interruption.expect()
         observer.began("warm-up")
         run.measure(from: from, until: until)
         // Take a baseline now. Without a warm-up, the first messages may arrive before the next
@@ -70,7 +71,7 @@ struct Measurement {
         }
         sampleSeconds(&sampler, until: until)
         atEnd = run.counters
-        seconds = Double((run.now - base.time).nanoseconds) / 1e9
+        seconds = max((run.now - base.time).seconds, 1e-3)
         brokerCPU = base.broker.elapsed()
         brokerCores = brokerCPU.seconds / seconds
         ownCores = base.own.elapsed().seconds / seconds
@@ -114,7 +115,7 @@ struct Measurement {
     }
 
     private func sampleSeconds(_ sampler: inout SecondSampler, until: Instant) {
-        while run.now < until {
+        while run.now < until, !Interruption.hasOccurred {
             let next = min(sampler.next, until)
             if options.limit > 0 {
                 run.wait(next - run.now) { isCountReached }
@@ -215,6 +216,11 @@ struct Measurement {
     private func warnings(_ outcome: LoadOutcome) -> [String]? {
         var warnings: [String] = []
         if let warning = busiest.warning { warnings.append(warning) }
+        if options.payloadBytes < MessageStamp.size {
+            warnings.append(
+                "-s was raised to \(MessageStamp.size) bytes; --message can be shorter"
+            )
+        }
         if outcome.counters.unsent > 0 {
             warnings.append(
                 "\(outcome.counters.unsent) messages were due but never sent; the time that they "
@@ -223,7 +229,9 @@ struct Measurement {
         if outcome.counters.unacknowledged > 0 {
             warnings.append("\(outcome.counters.unacknowledged) messages were never acknowledged")
         }
-        if options.perSecond == 0, options.qos == .atMostOnce, options.lag == 0 {
+        if options.perSecond == 0, options.qos == .atMostOnce, options.lag == 0,
+            outcome.counters.sent > 0
+        {
             warnings.append(
                 "QoS 0 without --rate or --lag: messages queue without bound, so latency only "
                     + "reflects the queue length")
@@ -233,7 +241,8 @@ struct Measurement {
                 "a stalled --lag window was reset \(outcome.counters.lagResets) times")
         }
         if outcome.counters.foreign > 0 {
-            warnings.append("\(outcome.counters.foreign) messages from other runs were ignored")
+            let fate = run.plan.countsForeign ? "counted, but not checked" : "ignored"
+            warnings.append("\(outcome.counters.foreign) messages from other runs were \(fate)")
         }
         for failure in outcome.failures.prefix(5) {
             warnings.append("\(failure.count) times: \(failure.text)")
@@ -250,6 +259,7 @@ extension RunEnd {
         expected = outcome.expected
         lost = outcome.lost
         duplicates = outcome.duplicates
+        (allowedDuplicates, unacknowledged) = (outcome.allowedDuplicates, outcome.unconfirmed)
         orderViolations = outcome.orderViolations
         misrouted = Int(outcome.counters.misrouted)
         corrupt = Int(outcome.counters.corrupt)

@@ -24,17 +24,26 @@ struct Opening {
 
     /// Opens a group and waits until all of its clients are ready. `meanwhile` is called repeatedly
     /// during the wait.
-    func open(_ group: Int, forgets: Bool = false, meanwhile: () -> Void = {}) throws {
+    /// With `allowsRefusals`, clients whose login is refused are only counted.
+    func open(
+        _ group: Int, forgets: Bool = false, allowsRefusals: Bool = false,
+        meanwhile: () -> Void = {}
+    ) throws {
         let before = run.counters
         let count = UInt64(run.plan.groups[group].count)
         run.open(group, perSecond: options.connectsPerSecond, forgets: forgets)
         func isRefused() -> Bool {
             needsSubscriptions && run.counters.subscriptionsRefused > before.subscriptionsRefused
         }
+        func tolerated(_ counters: LoadCounters) -> UInt64 {
+            allowsRefusals && counters.loginsRefused > 0 ? counters.abandoned - before.abandoned : 0
+        }
         run.wait(limit(group)) {
             meanwhile()
-            return run.counters.opened >= before.opened + count
-                || run.counters.abandoned > before.abandoned || isRefused()
+            let counters = run.counters
+            return counters.opened + tolerated(counters) >= before.opened + count
+                || counters.abandoned > before.abandoned + tolerated(counters) || isRefused()
+                || allowsRefusals && Interruption.hasOccurred
         }
         if isRefused() {
             let reasons = run.failures.map(\.text).joined(separator: "; ")
@@ -43,7 +52,9 @@ struct Opening {
                     + "and quotas, or choose other topics with --prefix")
         }
         let opened = run.counters.opened - before.opened
-        guard opened >= count else {
+        guard
+            opened + tolerated(run.counters) >= count || allowsRefusals && Interruption.hasOccurred
+        else {
             let reason = run.failures.first?.text ?? "timed out"
             throw ScenarioError(
                 "only \(opened) of \(count) \(run.plan.groups[group].name) clients became "

@@ -4,7 +4,10 @@ import PerfReport
 /// Sends the observer one sample per second.
 struct SecondSampler {
     private let run: LoadRun
-    private let broker: ProcessProbe
+    private(set) var broker: ProcessProbe
+    /// See `Scenario.pidFile`.
+    var pidFile: String?
+    private(set) var peakMemory: Int?
     private let observer: any RunObserver
     /// The origin of the samples' time axis.
     private let zero: Instant
@@ -44,6 +47,7 @@ struct SecondSampler {
         if broker.isWhole {
             sample.brokerCPUCores = cpu.elapsed().seconds / span
             sample.brokerMemoryBytes = broker.memoryBytes
+            peakMemory = sample.brokerMemoryBytes.map { max($0, peakMemory ?? 0) } ?? peakMemory
             sample.brokerWrittenBytes = broker.diskBytes.map { $0 - writtenBefore }
         }
         let taken = run.takeSample()
@@ -54,6 +58,12 @@ struct SecondSampler {
         sample.connections = Int(counters.ready)
         observer.sample(sample)
         (last, lastTime) = (counters, now)
+        if let text = pidFile.flatMap(ProcFile.text) {
+            broker = ProcessProbe(
+                text.split { !$0.isNumber }.compactMap { Int32($0) }.filter {
+                    ProcessProbe([$0]).isReadable
+                })
+        }
         cpu = CPUSpan(of: broker)
         own = CPUSpan(of: .own)
     }

@@ -43,7 +43,16 @@ package struct Throughput {
             throw ScenarioError(
                 "--offline needs --persistent subscribers, and cannot be used with -L")
         }
-        let run = try LoadRun(options.plan(groups))
+        if options.payload?.hasStamp == false,
+            groups.contains(where: { $0.expectation != .anything })
+        {
+            throw ScenarioError("--message needs %stamp, so that the subscribers can check it")
+        }
+        var plan = options.plan(groups)
+        plan.countsForeign = groups.allSatisfy {
+            $0.publishing == nil && $0.expectation == .anything
+        }
+        let run = try LoadRun(plan)
         var head = RunHead(options, scenario: name)
         head.publishers = groups.filter { $0.publishing != nil }.reduce(0) { $0 + $1.count }
         head.subscribers = groups.filter { $0.publishing == nil }.reduce(0) { $0 + $1.count }

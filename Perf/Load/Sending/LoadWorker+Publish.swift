@@ -14,8 +14,8 @@ extension LoadWorker {
         guard group.pointee.publisherBase >= 0 else { return }
         group.pointee.isPublishing = true
         group.pointee.isPaced = round.perSecond > 0
-        group.pointee.start = round.start.nanoseconds
-        group.pointee.step = round.perSecond > 0 ? 1e9 / round.perSecond : 0
+        group.pointee.pace = Pace(
+            start: round.start.nanoseconds, step: round.perSecond > 0 ? 1e9 / round.perSecond : 0)
         group.pointee.cycle = 0
         group.pointee.member = 0
         group.pointee.countMax = round.countMax
@@ -26,6 +26,30 @@ extension LoadWorker {
             publishers[publisher].lagTime = clock
             activate(Int32(publisher))
         }
+    }
+
+    func pace(_ number: Int, perSecond: Double, from start: Instant) {
+        let group = groups + number
+        guard group.pointee.isPaced else {
+            if perSecond > 0 { begin(PublishRound(start: start, perSecond: perSecond), number) }
+            return
+        }
+        let old = group.pointee.pace
+        state.pointee.earlierPaces[number, default: []].append(old)
+        group.pointee.pace = Pace(
+            start: start.nanoseconds, step: 1e9 / max(perSecond, 1e-12),
+            origin: old.origin + Double(start.nanoseconds - old.start) / old.step)
+    }
+
+    /// The intended send time of a publisher's message, by its number within the round.
+    @inline(__always)
+    private func time(
+        of count: UInt32, _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState
+    ) -> UInt64 {
+        let position = group.position(count, publisher.pointee.ordinal)
+        guard position < group.pace.origin else { return group.pace.time(of: position) }
+        let earlier = state.pointee.earlierPaces[Int(clients[Int(publisher.pointee.client)].group)]
+        return (earlier?.last { $0.origin <= position } ?? group.pace).time(of: position)
     }
 
     /// Ends a publishing round. A message that is due but unsent is recorded with the time that it
@@ -43,7 +67,7 @@ extension LoadWorker {
             let publisher = publishers[index]
             let next = publisher.sequence &- publisher.roundBase
             for count in next..<next + publisher.due {
-                let intended = group.pointee.intended(count, publisher.ordinal)
+                let intended = time(of: count, publishers + index, group.pointee)
                 guard isMeasured(intended) else { continue }
                 state.pointee.counters.unsent += 1
                 state.pointee.sendDelay.record(now - intended)
@@ -77,22 +101,30 @@ extension LoadWorker {
         if position >= 0 { activate(clients[position].publisher) }
     }
 
-    /// Resets the publisher for a new connection. Nothing from the previous connection remains in
-    /// flight.
-    func resetPublisher(_ client: UnsafeMutablePointer<LoadClient>, receiveMaximum: Int) {
-        guard client.pointee.publisher >= 0 else { return }
+    /// Prepares the publisher for a new connection, and sends again what was in flight.
+    func resumePublisher(
+        _ client: UnsafeMutablePointer<LoadClient>, receiveMaximum: Int, hasSession: Bool
+    ) {
         let group = groups[Int(client.pointee.group)]
-        if group.qos == .atMostOnce { return }
-        publishers[Int(client.pointee.publisher)].window.reset(
-            capacity: min(Int(group.windowMax), max(receiveMaximum, 1)))
-    }
-
-    /// Discards the in-flight messages of a closed connection, which will never be acknowledged.
-    func dropInFlight(_ client: UnsafeMutablePointer<LoadClient>) {
-        guard client.pointee.publisher >= 0 else { return }
+        guard client.pointee.publisher >= 0, group.qos != .atMostOnce else { return }
         let publisher = publishers + Int(client.pointee.publisher)
-        state.pointee.counters.unacknowledged -= UInt64(publisher.pointee.window.inFlight)
-        publisher.pointee.window.free()
+        guard publisher.pointee.window.inFlight > 0 else {
+            return publisher.pointee.window.reset(
+                capacity: min(Int(group.windowMax), receiveMaximum))
+        }
+        for message in publisher.pointee.window.messages {
+            if !message.isReleased {
+                var mark = stamp(publisher, message.intended)
+                mark.sequence = message.sequence
+                render(mark, packetID: message.id, isRepeat: hasSession, client, group)
+            } else if hasSession {
+                acknowledge(.pubrel, message.id)
+            } else {
+                _ = publisher.pointee.window.finish(message.id, wasReleased: true)
+                state.pointee.counters.acknowledged += 1
+                state.pointee.counters.unacknowledged -= 1
+            }
+        }
     }
 
     // MARK: Scheduling
@@ -116,13 +148,19 @@ extension LoadWorker {
         while group.pointee.cycle < group.pointee.countMax {
             let index = group.pointee.publisherBase + group.pointee.member
             let publisher = publishers + Int(index)
-            let due = group.pointee.intended(group.pointee.cycle, publisher.pointee.ordinal)
+            let due = group.pointee.pace.time(
+                of: group.pointee.position(group.pointee.cycle, publisher.pointee.ordinal))
             guard due <= now else {
                 loop.requestTurn(by: Instant(nanoseconds: due))
                 return
             }
-            publisher.pointee.due &+= 1
-            activate(index)
+            if isPlain || ledger == nil || clients[Int(publisher.pointee.client)].isWanted {
+                publisher.pointee.due &+= 1
+                activate(index)
+            } else {
+                // A device that is switched off skips its turn.
+                publisher.pointee.roundBase &-= 1
+            }
             group.pointee.member += 1
             if group.pointee.member == group.pointee.clientCount {
                 group.pointee.member = 0
@@ -156,6 +194,10 @@ extension LoadWorker {
         let sent = min(count, batch)
         guard sent > 0 else { return }
         publisher.pointee.due &-= UInt32(sent)
+        if !isPlain, ledger != nil {
+            exchange.sent.publish(
+                Int(publisher.pointee.stream), UInt64(publisher.pointee.sequence) + UInt64(sent))
+        }
         if publisher.pointee.template >= 0, !group.pointee.isEmpty {
             sendTemplates(publisher, client, group.pointee, sent, now)
         } else {
@@ -173,6 +215,7 @@ extension LoadWorker {
         _ group: GroupState, _ count: Int, _ now: UInt64
     ) {
         let size = Int(publisher.pointee.packetSize)
+        let usesFrames = client.pointee.usesFrames
         let frame = usesFrames ? ClientFraming.headerSize(size) : 0
         let connection = client.pointee.connection
         let start = room(connection, count * (frame + size))
@@ -189,7 +232,8 @@ extension LoadWorker {
                     before: packet + Int(publisher.pointee.topicEnd))
             }
             if group.qos != .atMostOnce {
-                let id = publisher.pointee.window.take(intended: intended)
+                let id = publisher.pointee.window.take(
+                    intended: intended, sequence: publisher.pointee.sequence)
                 packet.storeBytes(
                     of: id.bigEndian, toByteOffset: Int(publisher.pointee.packetIDOffset),
                     as: UInt16.self)
@@ -212,30 +256,41 @@ extension LoadWorker {
         _ publisher: UnsafeMutablePointer<Publisher>, _ client: UnsafeMutablePointer<LoadClient>,
         _ group: GroupState, _ now: UInt64
     ) {
+        let mark = stamp(publisher, intendedTime(publisher, group, now))
+        let packetID =
+            group.qos == .atMostOnce
+            ? 0 : publisher.pointee.window.take(intended: mark.intended, sequence: mark.sequence)
+        render(mark, packetID: packetID, isRepeat: false, client, group)
+        if group.isEmpty { publisher.pointee.uncounted &+= 1 }
+        publisher.pointee.sequence &+= 1
+    }
+
+    private func render(
+        _ mark: MessageStamp, packetID: UInt16, isRepeat: Bool,
+        _ client: UnsafeMutablePointer<LoadClient>, _ group: GroupState
+    ) {
         guard let publishing = plan.groups[Int(client.pointee.group)].publishing else { return }
-        let intended = intendedTime(publisher, group, now)
         let group = group.isEmpty ? group.withoutPayload : group
         var values = PatternValues(
             number: plan.groups[Int(client.pointee.group)].firstNumber
                 + Int(client.pointee.index))
-        if publishing.topic.usesNames {
+        if publishing.topic.usesNames || publishing.payload != nil {
             values = plan.groups[Int(client.pointee.group)].values(
                 Int(client.pointee.index), plan.target, &state.pointee.random)
         }
-        values.sequence = UInt64(publisher.pointee.sequence &- publisher.pointee.roundBase)
-        var packetID: UInt16 = 0
-        if group.qos != .atMostOnce {
-            packetID = publisher.pointee.window.take(intended: intended)
-        }
+        values.sequence = UInt64(
+            mark.sequence &- publishers[Int(client.pointee.publisher)].roundBase)
+        let text =
+            group.isEmpty ? nil : publishing.payload?.text(mark, values)
         let fields = PublishFields(
-            version: plan.target.version, qos: group.qos, dup: false, retain: group.retain,
+            version: version(client), qos: group.qos, dup: isRepeat, retain: group.retain,
             packetID: packetID, topicAlias: 0, messageExpiry: nil)
         let none = UnsafeBufferPointer<UInt32>(start: nil, count: 0)
         state.pointee.scratch.removeAll()
         state.pointee.scratch.append(bigEndian: 0 as UInt16)
         publishing.topic.write(values, &state.pointee.random, into: &state.pointee.scratch)
         if group.topicsEach > 1 {
-            let number = publisher.pointee.sequence % group.topicsEach
+            let number = mark.sequence % group.topicsEach
             state.pointee.scratch.append(TopicCounter.level(of: number))
         }
         state.pointee.scratch.patch(
@@ -243,19 +298,17 @@ extension LoadWorker {
         let topic = state.pointee.scratch.bytes
         let packet = PublishEncoding(
             fields, topicSize: topic.count, forwardedSize: 0,
-            payloadSize: Int(group.payloadBytes), subscriptionIDs: none)
-        let mark = stamp(publisher, intended)
+            payloadSize: text?.count ?? Int(group.payloadBytes), subscriptionIDs: none)
         emit(client, packet.totalSize) { destination in
             packet.writeHeader(
                 to: destination, topic: topic,
                 forwarded: UnsafeRawBufferPointer(start: nil, count: 0), subscriptionIDs: none)
             if group.payloadBytes == 0 { return }
             let payload = destination + packet.headerSize
+            if let text { return payload.copyMemory(from: text, byteCount: text.count) }
             payload.copyMemory(from: filling, byteCount: Int(group.payloadBytes))
             mark.write(to: payload)
         }
-        if group.isEmpty { publisher.pointee.uncounted &+= 1 }
-        publisher.pointee.sequence &+= 1
     }
 
     /// Returns the intended send time of the next message, and records the generator's own send
@@ -266,7 +319,7 @@ extension LoadWorker {
     ) -> UInt64 {
         guard group.isPaced else { return now }
         let count = publisher.pointee.sequence &- publisher.pointee.roundBase
-        let intended = group.intended(count, publisher.pointee.ordinal)
+        let intended = time(of: count, publisher, group)
         if isMeasured(intended) {
             state.pointee.sendDelay.record(now > intended ? now - intended : 0)
         }

@@ -5,7 +5,7 @@
 ///   free ids: [a b c ... | ]            a stack; empty means that the window is full
 ///   times:    by id, with the QoS 2 phase in the lowest bit
 /// ```
-/// Uses one allocation of ten bytes per id, made when the client first publishes. Ids range from 1
+/// Uses one allocation of 14 bytes per id, made when the client first publishes. Ids range from 1
 /// to `capacity`. Owned by its publisher and confined to one loop.
 package struct PacketIDWindow {
     private var memory: UnsafeMutablePointer<UInt64>?
@@ -22,7 +22,7 @@ package struct PacketIDWindow {
         let wanted = UInt16(clamping: max(wanted, 1))
         if wanted != capacity {
             free()
-            let bytes = Int(wanted) * 10
+            let bytes = Int(wanted) * 14
             memory = .allocate(capacity: (bytes + 7) / 8)
             capacity = wanted
         }
@@ -41,10 +41,11 @@ package struct PacketIDWindow {
     }
 
     /// Allocates an id for a message. `isOpen` must be true.
-    package mutating func take(intended: UInt64) -> UInt16 {
+    package mutating func take(intended: UInt64, sequence: UInt32 = 0) -> UInt16 {
         freeCount -= 1
         let id = ids[Int(freeCount)]
         times[Int(id) - 1] = intended & ~1
+        sequences[Int(id) - 1] = sequence
         return id
     }
 
@@ -76,14 +77,31 @@ package struct PacketIDWindow {
         return .released
     }
 
+    /// The sequence number of the last message with this id.
+    func sequence(of id: UInt16) -> UInt32 { sequences[Int(id) - 1] }
+
+    /// The messages in flight, in the order in which they were sent.
+    var messages: [(id: UInt16, sequence: UInt32, intended: UInt64, isReleased: Bool)] {
+        guard inFlight > 0 else { return [] }
+        return (1...capacity).filter(isInFlight).sorted { sequence(of: $0) < sequence(of: $1) }.map
+        { id in
+            let time = times[Int(id) - 1]
+            return (id, sequence(of: id), time, time & 1 == 1)
+        }
+    }
+
     private func isInFlight(_ id: UInt16) -> Bool {
         id > 0 && id <= capacity && times[Int(id) - 1] != 0
     }
 
     private var times: UnsafeMutablePointer<UInt64> { memory.unsafelyUnwrapped }
 
+    private var sequences: UnsafeMutablePointer<UInt32> {
+        UnsafeMutableRawPointer(times + Int(capacity)).assumingMemoryBound(to: UInt32.self)
+    }
+
     private var ids: UnsafeMutablePointer<UInt16> {
-        UnsafeMutableRawPointer(memory.unsafelyUnwrapped + Int(capacity))
+        UnsafeMutableRawPointer(sequences + Int(capacity))
             .assumingMemoryBound(to: UInt16.self)
     }
 }

@@ -29,7 +29,9 @@ package struct ReportPage {
     package func html() -> String {
         let drawn = runs.isComparison ? runs.medianRuns : runs
         var sections: [PlotSection?] = [PercentileSection.make(drawn)]
-        sections += [LoadSection.make(runs), ScalingSection.make(runs), MemorySection.make(drawn)]
+        sections += [LoadSection.make(runs), ScalingSection.make(runs)]
+        // Under a changing load, memory says nothing about the cost of a connection.
+        if !TimeSections(drawn).hasStages { sections.append(MemorySection.make(drawn)) }
         sections += TimeSections(drawn).make()
         let plots = Markup(joining: sections.compactMap { $0?.markup() })
         let count = runs.entries.count

@@ -20,6 +20,7 @@ extension RunRecord {
     }
 
     private static func bound(_ sample: inout RunSample) {
+        sample.sent = count(sample.sent)
         sample.received = count(sample.received)
         sample.receivedPerSecond = positive(sample.receivedPerSecond) ?? 0
         sample.latency = sample.latency.flatMap(bounded)
@@ -35,7 +36,8 @@ extension RunRecord {
         ]
         for field in counts { end[keyPath: field] = count(end[keyPath: field]) }
         let maybeCounts: [WritableKeyPath<RunEnd, Int?>] = [
-            \.misrouted, \.corrupt, \.memoryBeforeBytes, \.memoryAfterBytes, \.connections,
+            \.allowedDuplicates, \.unacknowledged, \.misrouted, \.corrupt, \.memoryBeforeBytes,
+            \.memoryAfterBytes, \.connections,
         ]
         for field in maybeCounts { end[keyPath: field] = end[keyPath: field].map(count) }
         let results: [WritableKeyPath<RunEnd, Double?>] = [
@@ -51,6 +53,11 @@ extension RunRecord {
             positive($0.user) == nil || positive($0.system) == nil ? nil : $0
         }
         end.latency = end.latency.map(bounded)
+        end.groups = end.groups?.map {
+            RunGroup(
+                name: $0.name, counts: $0.counts.mapValues(count),
+                latency: $0.latency.flatMap(bounded))
+        }
         end.bytesByOwner = end.bytesByOwner?.map {
             OwnerBytes(owner: $0.owner, bytes: count($0.bytes), count: $0.count.map(count))
         }

@@ -3,7 +3,8 @@ enum SummarySection {
     static func make(_ runs: ReportRuns) -> Markup {
         """
         <section><h2>Outcome</h2>
-        \(verdicts(runs))\(results(runs))\(cost(runs))\(reasons(runs))\(memory(runs))</section>
+        \(verdicts(runs))\(ScenarioSection.make(runs))\
+        \(results(runs))\(cost(runs))\(reasons(runs))\(memory(runs))</section>
 
         """
     }
@@ -35,7 +36,7 @@ enum SummarySection {
     /// description.
     static func verdict(_ run: RunRecord) -> (Bool?, String) {
         guard let end = run.end else { return (false, "the run did not finish: no totals") }
-        guard end.sent > 0 || end.received > 0 || end.expected > 0 else {
+        guard end.checks != nil || end.sent > 0 || end.received > 0 || end.expected > 0 else {
             return (nil, "no messages were sent")
         }
         var parts = [
@@ -46,7 +47,15 @@ enum SummarySection {
         let (misrouted, corrupt) = (end.misrouted ?? 0, end.corrupt ?? 0)
         if misrouted != 0 { parts.append("\(NumberText.count(misrouted)) misrouted") }
         if corrupt != 0 { parts.append("\(NumberText.count(corrupt)) corrupt") }
-        let faults = [end.lost, end.duplicates, end.orderViolations, misrouted, corrupt]
+        let allowed = min(end.allowedDuplicates ?? 0, end.duplicates)
+        if allowed > 0 { parts[1] += " (\(NumberText.count(allowed)) allowed)" }
+        if let count = end.unacknowledged, count > 0 {
+            parts.append("\(NumberText.count(count)) never acknowledged")
+        }
+        let faults =
+            end.checks?.map { $0.passed ? 0 : 1 } ?? [
+                end.lost, end.duplicates - allowed, end.orderViolations, misrouted, corrupt,
+            ]
         let sentence = parts.joined(separator: ", ")
         return (faults.allSatisfy { $0 == 0 }, "\(sentence) of \(NumberText.count(end.expected))")
     }
@@ -80,7 +89,8 @@ enum SummarySection {
                 (
                     HTMLTable.name(entry.title, entry.style),
                     [
-                        offered.map { NumberText.rate($0) } ?? "no limit",
+                        offered.map { NumberText.rate($0) }
+                            ?? (end?.checks == nil ? "no limit" : "by stage"),
                         NumberText.rate(end?.receivedPerSecond),
                     ] + percentiles + [NumberText.latency(end?.latency?.max)]
                 ))
@@ -89,7 +99,7 @@ enum SummarySection {
     }
 
     private static func cost(_ runs: ReportRuns) -> Markup {
-        let entries = runs.entries.filter(hasMessages)
+        let entries = runs.entries.filter(hasMessages).filter { $0.record.end?.checks == nil }
         guard !entries.isEmpty else { return "" }
         var table = HTMLTable(
             caption: "Broker cost per message, and CPU use of broker and generator",

@@ -25,7 +25,35 @@ struct TimeSections {
     }
 
     func make() -> [PlotSection] {
-        [throughput(), latency(), processor()].compactMap { $0 }
+        guard hasStages else { return [throughput(), latency(), processor()].compactMap { $0 } }
+        return [
+            gauge("Publishes", "messages sent", "Messages that the clients sent in each second.") {
+                Double($0.sent)
+            },
+            throughput(), latency(),
+            gauge("Connections", "clients", "Clients that were connected and subscribed.") {
+                $0.connections.map(Double.init)
+            },
+            gauge("Memory", "MiB", "The memory of all the broker's processes.") {
+                $0.brokerMemoryBytes.map { Double($0) / 1_048_576 }
+            },
+            processor(),
+        ].compactMap { $0 }
+    }
+
+    var hasStages: Bool { entries.contains { $0.record.head.scenario == "run" } }
+
+    private func gauge(
+        _ subject: String, _ unit: String, _ explanation: Markup, _ value: (RunSample) -> Double?
+    ) -> PlotSection? {
+        let values = entries.flatMap { $0.record.samples.compactMap(value) }
+        guard !values.isEmpty else { return nil }
+        var plot = plot("\(subject) over time", unit, values: values, label: NumberText.number)
+        plot.series = entries.map { series($0) { mean($0.compactMap(value)) } }
+        return PlotSection(
+            plot: plot, explanation: explanation, legend: PercentileSection.legend(runs, entries),
+            notes: faults,
+            foldedTable: table(plot.title) { NumberText.number(mean($0.compactMap(value))) })
     }
 
     private func throughput() -> PlotSection? {
@@ -161,7 +189,7 @@ struct TimeSections {
     private var faults: [Markup] {
         let marked = markers
         guard !marked.isEmpty else { return [] }
-        var list: Markup = "Injected faults: "
+        var list: Markup = hasStages ? "Stages: " : "Injected faults: "
         list += Markup(
             joining: marked.map { marker in
                 let whose: Markup = entries.count > 1 ? " (\(marker.title))" : ""

@@ -7,6 +7,15 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var received = 0
     package var lost = 0
     package var duplicates = 0
+    /// Those of the duplicates that MQTT allows after a failure.
+    package var allowedDuplicates: Int?
+    /// Publishes that were refused or never acknowledged. They do not count as lost.
+    package var unacknowledged: Int?
+    /// The version, cipher and key exchange group of the connections.
+    package var tls: [String]?
+    /// Of a scenario file.
+    package var groups: [RunGroup]?
+    package var checks: [RunCheck]?
     package var orderViolations = 0
     /// Deliveries to a client that did not subscribe to them, and deliveries whose payload was
     /// altered.
@@ -45,7 +54,8 @@ package struct RunEnd: Sendable, Equatable, Codable {
         case durationSeconds = "duration_seconds"
         case sent, expected, received, lost, duplicates
         case orderViolations = "order_violations"
-        case misrouted, corrupt
+        case misrouted, corrupt, unacknowledged, tls, groups, checks
+        case allowedDuplicates = "allowed_duplicates"
         case receivedPerSecond = "received_per_second"
         case latency = "latency_us"
         case sendDelay = "send_delay_us"

@@ -504,8 +504,10 @@ package final class TLSEngine {
         var count: UInt32 = 0
         SSL_get0_alpn_selected(ssl, &name, &count)
         let selected = UnsafeBufferPointer(start: name, count: Int(count))
+        let group = Int32(truncatingIfNeeded: SSL_ctrl(ssl, SSL_CTRL_GET_NEGOTIATED_GROUP, 0, nil))
         return TLSNegotiatedParameters(
             version: String(cString: version), cipher: String(cString: cipher),
+            group: SSL_group_to_name(ssl, group).map { String(cString: $0) },
             applicationProtocol: selected.isEmpty
                 ? nil : String(decoding: selected, as: UTF8.self),
             serverName: SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name).map {

@@ -18,6 +18,8 @@ package struct TLSNegotiatedParameters: Equatable, Sendable {
     /// In OpenSSL's notation, for example `TLSv1.3`.
     package let version: String
     package let cipher: String
+    /// The key exchange group.
+    package let group: String?
     /// Nil if none was negotiated.
     package let applicationProtocol: String?
     /// The server name that the client requested (SNI).

@@ -118,6 +118,7 @@ struct TLSLoader {
 
     mutating func client(_ options: TLSClientOptions) throws(TLSError) -> OpaquePointer {
         let context = try make(TLS_client_method(), options.minimumVersion)
+        if let groups = options.groups { try TLSGroups.install(groups, in: context) }
         if let maximum = options.maximumVersion {
             _ = apus_tls_set_version_max(context, Self.number(maximum))
         }

@@ -80,6 +80,8 @@ package struct TLSClientOptions: Hashable, Sendable {
     package var protocols: [String] = []
     /// If false, any server certificate is accepted. For load harnesses only.
     package var verifiesServer = true
+    /// The key exchange groups to offer, in OpenSSL's notation; nil for its default.
+    package var groups: String?
 
     package init(authorities: String? = nil) { self.authorities = authorities }
 }

@@ -85,7 +85,7 @@ package struct UserFile: Sendable {
         }
     }
 
-    private static func text(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [UInt8] {
+    static func text(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [UInt8] {
         if bytes.starts(with: [0x50, 0x4B, 3, 4]) || bytes.starts(with: [0xD0, 0xCF, 0x11, 0xE0]) {
             throw PolicyFileError(
                 path: path, problem: "is a workbook or an archive", remedy: "save it as CSV UTF-8")
@@ -181,7 +181,7 @@ package struct UserFile: Sendable {
     }
 
     /// A spreadsheet saves a long number, such as an IMEI, as 3.56938E+14.
-    private static func checkUnrounded(_ text: String, _ line: TextLine) throws(PolicyFileError) {
+    static func checkUnrounded(_ text: String, _ line: TextLine) throws(PolicyFileError) {
         guard let (mantissa, exponent) = text.cut(at: "E"), exponent.hasPrefix("+"),
             Int(exponent) != nil, mantissa.first?.isNumber == true,
             mantissa.allSatisfy({ $0.isNumber || $0 == "." || $0 == "," })

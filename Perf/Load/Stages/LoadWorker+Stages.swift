@@ -1,0 +1,123 @@
+import Base
+import EventLoops
+import MQTT
+
+/// What the stages of a scenario do to the clients of one loop.
+extension LoadWorker {
+    /// No window of a scenario is large enough to use it.
+    static let birthID = UInt16.max
+    /// A client tries again if it waits this long for CONNACK or SUBACK.
+    private static let handshakeNanoseconds: UInt64 = 30_000_000_000
+
+    func direct(_ action: ClientAction, _ number: Int, _ indices: Range<Int>, perSecond: Double) {
+        let group = groups + number
+        for offset in 0..<Int(group.pointee.clientCount) {
+            let client = clients + Int(group.pointee.clientBase) + offset
+            guard indices.contains(Int(client.pointee.index)) else { continue }
+            switch action {
+            case .connect, .register, .forget:
+                if client.pointee.phase != .ready { client.pointee.isVisiting = action != .connect }
+                setWanted(client, true)
+            case .disconnect, .drop, .reconnect:
+                close(client, isAbrupt: action != .disconnect)
+                setWanted(client, action == .reconnect && client.pointee.isWanted)
+            case .stall, .resume:
+                client.pointee.isStalled = action == .stall
+                if action == .stall, client.pointee.phase == .ready {
+                    loop.pauseReading(client.pointee.connection)
+                }
+                resumeReading(client)
+            case .broadcast:
+                group.pointee.isPublishing = true
+                publishers[Int(client.pointee.publisher)].due += 1
+                activate(client.pointee.publisher)
+            }
+        }
+        guard action.opens else { return }
+        (group.pointee.forgets, group.pointee.openNext) = (action == .forget, 0)
+        group.pointee.openStep = perSecond > 0 ? 1e9 / perSecond : 0
+        group.pointee.openStart = clock
+    }
+
+    func setWanted(_ client: UnsafeMutablePointer<LoadClient>, _ isWanted: Bool) {
+        client.pointee.isWanted = isWanted
+        setPending(client, isWanted && client.pointee.phase != .ready)
+    }
+
+    func setPending(_ client: UnsafeMutablePointer<LoadClient>, _ isPending: Bool) {
+        guard client.pointee.isPending != isPending else { return }
+        client.pointee.isPending = isPending
+        exchange.pending.add(Int(client.pointee.group), isPending ? 1 : .max)
+        ledger?.tallies[Int(client.pointee.group)][.absent] += isPending ? 1 : -1
+    }
+
+    /// The client has become ready.
+    func enterScenario(_ client: UnsafeMutablePointer<LoadClient>) {
+        ledger?.subscribe(client.pointee) { UInt32(truncatingIfNeeded: exchange.sent.acquire($0)) }
+        setWanted(client, !client.pointee.isVisiting)
+        if client.pointee.isVisiting { return close(client, isAbrupt: false) }
+        if client.pointee.isStalled { loop.pauseReading(client.pointee.connection) }
+    }
+
+    /// The client's connection has ended.
+    func leaveScenario(_ position: Int) {
+        state.pointee.downloads[position] = nil
+        if plan.groups[Int(clients[position].group)].cleanStart { ledger?.leave(clients[position]) }
+    }
+
+    /// The queues of the clients that a stage has sent away cannot be checked.
+    func excuseAbsent() {
+        for position in 0..<clientCount where !clients[position].isWanted {
+            ledger?.leave(clients[position])
+        }
+    }
+
+    func endSlowHandshakes() {
+        let now = clock
+        for position in 0..<clientCount
+        where clients[position].isPending
+            && now - clients[position].since > Self.handshakeNanoseconds
+        {
+            guard [.upgrading, .handshake, .subscribing].contains(clients[position].phase) else {
+                continue
+            }
+            refuse(clients + position, "no CONNACK or SUBACK in time")
+        }
+    }
+
+    func announce(_ birth: StatusMessage, _ client: UnsafeMutablePointer<LoadClient>) {
+        let values = plan.groups[Int(client.pointee.group)].values(
+            Int(client.pointee.index), plan.target, &state.pointee.random)
+        let (topic, payload) = (
+            birth.topic.text(values, &state.pointee.random),
+            birth.payload.text(values, &state.pointee.random)
+        )
+        let fields = PublishFields(
+            version: version(client), qos: birth.qos, dup: false, retain: birth.retain,
+            packetID: birth.qos == .atMostOnce ? 0 : Self.birthID, topicAlias: 0, messageExpiry: nil
+        )
+        send(client) {
+            PublishEncoding.encode(
+                fields, topic: topic, forwarded: [], subscriptionIDs: [], payload: payload,
+                into: &$0)
+        }
+    }
+
+    func finishBirth(
+        _ client: UnsafeMutablePointer<LoadClient>, _ type: PacketType, _ packet: AckPacket
+    ) {
+        if packet.reasonCode.isFailure {
+            return note("birth message refused: \(packet.reasonCode)", client)
+        }
+        if type == .pubrec { acknowledge(.pubrel, Self.birthID) }
+    }
+
+    func count(_ kind: GroupTally.Count, _ client: UnsafeMutablePointer<LoadClient>) {
+        ledger?.tallies[Int(client.pointee.group)][kind] += 1
+    }
+
+    func note(_ failure: String, _ client: UnsafeMutablePointer<LoadClient>) {
+        exchange.note(
+            ledger == nil ? failure : "\(plan.groups[Int(client.pointee.group)].name): \(failure)")
+    }
+}

@@ -1,0 +1,25 @@
+/// The thresholds and the groups of each run of a scenario file.
+enum ScenarioSection {
+    static func make(_ runs: ReportRuns) -> Markup {
+        var result: Markup = ""
+        for entry in runs.entries {
+            guard let checks = entry.record.end?.checks, let groups = entry.record.end?.groups
+            else { continue }
+            var table = HTMLTable(
+                caption: "Thresholds of \(entry.title)", columns: ["threshold", "found", "result"])
+            table.rows = checks.map {
+                (Markup(text: $0.condition), [$0.found, $0.passed ? "passed" : "FAILED"])
+            }
+            if !checks.isEmpty { result += table.markup() }
+            table = HTMLTable(
+                caption: "Groups of \(entry.title)",
+                columns: ["group"] + RunGroup.columns + ["latency 99%"])
+            table.rows = groups.map { group in
+                let counts = RunGroup.columns.map { NumberText.count(group.counts[$0] ?? 0) }
+                return (Markup(text: group.name), counts + [NumberText.latency(group.latency?.p99)])
+            }
+            result += table.markup()
+        }
+        return result
+    }
+}

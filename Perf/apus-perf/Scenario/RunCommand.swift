@@ -1,0 +1,51 @@
+import ArgumentParser
+import NodeSetup
+import PerfLoad
+import PerfReport
+
+struct RunCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "run",
+        abstract: "Runs a scenario file: groups of clients, stages and thresholds.",
+        discussion: """
+            The connection options are the defaults of all groups. The exit status is 1 if a \
+            threshold or a command fails, and 64 if the file has a mistake.
+            """)
+
+    @Argument(help: "The scenario, in YAML.", completion: .file())
+    var file: String
+
+    @Option(help: "File to which an HTML report is written.", completion: .file())
+    var report: String?
+
+    @Flag(help: "Checks the file, and prints its stages.")
+    var dryRun = false
+
+    @OptionGroup var connection: ConnectionArguments
+    @OptionGroup var common: RunArguments
+
+    func run() throws {
+        let scenario: Scenario
+        do {
+            scenario = try ScenarioFile(file, connection, common).scenario
+        } catch {
+            TextOutput.standardError.write("Error: \(error)\n")
+            throw ExitCode.validationFailure
+        }
+        guard !dryRun else {
+            let groups = scenario.groups.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
+            throw CleanExit.message(
+                ([groups] + scenario.stages.map { "-- " + $0.name }).joined(separator: "\n"))
+        }
+        if let report, TextOutput(appendingTo: report) == nil {
+            throw ValidationError("--report: \(report) cannot be written")
+        }
+        let observer = try Observers(common)
+        let end = try ScenarioRun(scenario, LoadOptions(connection, common, nil), observer)
+            .perform()
+        if let report, let record = observer.record {
+            try PageFile.write([record], title: nil, to: report)
+        }
+        try observer.finish(end)
+    }
+}

@@ -1,0 +1,197 @@
+import Base
+import ConfigurationFiles
+import NodeSetup
+import PerfLoad
+import Policy
+
+/// Reads and checks a scenario file. Docs/Reference/SCENARIOS.md describes its fields.
+struct ScenarioFile {
+    private static let groupsMax = 1_000
+    private static let actions = ClientAction.allCases.filter { $0 != .forget }
+
+    private(set) var scenario = Scenario()
+    private var random: SeededRandom
+    /// By group, whether stages give it a rate or make it broadcast.
+    private var isPaced: [Int: Bool] = [:]
+
+    init(_ path: String, _ connection: ConnectionArguments, _ common: RunArguments) throws {
+        random = SeededRandom(seed: common.seed)
+        let root = try ScenarioFields(
+            ConfigurationFile.parse(
+                FileBytes.read(path, limit: 16 << 20), path: path, allowsNestedLists: true),
+            ["groups", "stages", "thresholds", "name", "drain", "pidFile", "keepSessions"])
+        scenario.name = try root.text("name") ?? String(path.split(separator: "/").last ?? "")
+        scenario.drain = try root.duration("drain") ?? scenario.drain
+        scenario.pidFile = try root.path("pidFile")
+        scenario.keepsSessions = try root.flag("keepSessions") ?? false
+        guard let groups = try root.fields("groups", nil)?.entries,
+            (1...Self.groupsMax).contains(groups.count)
+        else {
+            throw root.error("groups", "must name 1 to \(Self.groupsMax) groups of clients")
+        }
+        for entry in groups { try addGroup(entry, prefix: common.prefix, connection) }
+        let stages = try root.list("stages").flatMap { try self.stages($0) }
+        let opened = stages.flatMap(\.actions).filter {
+            $0.action == .connect || $0.action == .register
+        }.map(\.group)
+        if let unused = groups.indices.first(where: { !opened.contains($0) }).map({ groups[$0] }) {
+            throw OptionError(
+                unused.mark,
+                "no stage connects this group; add '- connect: \(unused.name)' to stages")
+        }
+        scenario.stages = stages
+        scenario.thresholds = try root.list("thresholds").map {
+            try threshold($0, hasProcess: common.pid ?? scenario.pidFile != nil)
+        }
+    }
+
+    private mutating func addGroup(
+        _ entry: OptionEntry, prefix: String, _ connection: ConnectionArguments
+    ) throws {
+        guard entry.name.allSatisfy({ $0.isLetter || $0.isNumber || "_-".contains($0) }) else {
+            throw OptionError(entry.mark, "a group's name has only letters, digits, '_' and '-'")
+        }
+        let streams = scenario.groups.reduce(0) { $0 + ($1.publishing?.streams ?? 0) }
+        let group = try GroupReader(fields: ScenarioFields(entry.value, GroupReader.names))
+            .group(entry.name, prefix: prefix, firstStream: streams, connection)
+        let taken = scenario.groups.filter { $0.tenant == group.tenant }.flatMap(\.subscriptions)
+            .map(\.filter)
+        guard !group.subscriptions.contains(where: { $0.isShared && taken.contains($0.filter) })
+        else {
+            throw OptionError(
+                entry.mark, "another group has the same shared filter; use one group, and percent")
+        }
+        scenario.groups.append(group)
+    }
+
+    private func group(_ name: String, _ mark: OptionOrigin) throws -> Int {
+        if let index = scenario.groups.firstIndex(where: { $0.name == name }) { return index }
+        throw OptionError(
+            mark,
+            "unknown group '\(name)'; use \(scenario.groups.map(\.name).joined(separator: ", "))")
+    }
+
+    // MARK: Stages
+
+    private mutating func stages(_ value: OptionValue) throws -> [Stage] {
+        let others = [
+            "rate", "ramp", "run", "name", "duration", "percent", "connectRate", "for", "shuffle",
+        ]
+        let fields = try ScenarioFields(value, Self.actions.map(\.rawValue) + others)
+        if fields["shuffle"] != nil {
+            let parts = try ScenarioFields(value, ["shuffle"]).list("shuffle").shuffled(
+                using: &random)
+            return try parts.flatMap { try stages($0) }
+        }
+        var (stage, words) = (Stage(), [String]())
+        for action in fields.entries.compactMap({ ClientAction(rawValue: $0.name) }) {
+            for item in fields.list(action.rawValue) {
+                let index = try group(ScenarioFields.text(item), item.mark)
+                if action == .broadcast { try requirePublisher(index, isPaced: false, item.mark) }
+                stage.actions.append((action, index))
+                words.append("\(action) \(scenario.groups[index].name)")
+            }
+        }
+        (stage.rates, stage.ramps) = (
+            try rates("rate", fields, &words), try rates("ramp", fields, &words)
+        )
+        stage.command = try fields["run"].map { try ScenarioFields.text($0, expands: false) }
+        if let command = stage.command { words.append("run " + command.prefix { !$0.isNewline }) }
+        stage.name =
+            try fields.text("name") ?? (words.isEmpty ? "hold" : words.joined(separator: ", "))
+        (stage.duration, stage.undoAfter) = (
+            try fields.duration("duration"), try fields.duration("for")
+        )
+        stage.percent = try fields.number("percent", atMost: 100) ?? 100
+        stage.connectsPerSecond = try fields.number("connectRate")
+        if !stage.ramps.isEmpty, stage.duration == nil {
+            throw fields.error("ramp", "needs a duration")
+        }
+        if stage.undoAfter != nil, stage.actions.allSatisfy({ $0.action.opposite == nil }) {
+            throw fields.error(
+                "for", "undoes connect, disconnect, drop or stall; a stage lasts for its duration")
+        }
+        return [stage]
+    }
+
+    private mutating func rates(_ name: String, _ stage: ScenarioFields, _ words: inout [String])
+        throws -> [Int: Double]
+    {
+        guard let fields = try stage.fields(name, scenario.groups.map(\.name)) else { return [:] }
+        var rates: [Int: Double] = [:]
+        for entry in fields.entries {
+            let index = try group(entry.name, entry.mark)
+            try requirePublisher(index, isPaced: true, entry.mark)
+            rates[index] = try fields.number(entry.name)
+            words.append("\(name) \(entry.name) \(try ScenarioFields.text(entry.value))/s")
+        }
+        return rates
+    }
+
+    private mutating func requirePublisher(_ index: Int, isPaced: Bool, _ mark: OptionOrigin) throws
+    {
+        let group = scenario.groups[index]
+        guard group.publishing != nil else {
+            throw OptionError(mark, "the group \(group.name) has no field publish")
+        }
+        guard self.isPaced.updateValue(isPaced, forKey: index) != !isPaced else {
+            throw OptionError(
+                mark, "\(group.name) cannot both broadcast and have a rate; use two groups")
+        }
+    }
+
+    // MARK: Thresholds
+
+    private func threshold(_ value: OptionValue, hasProcess: Bool) throws -> Threshold {
+        let text = try ScenarioFields.text(value)
+        let compact = text.filter { !$0.isWhitespace }
+        guard
+            let comparison = Threshold.Comparison.allCases.first(where: {
+                compact.contains($0.rawValue)
+            }),
+            let sign = compact.firstRange(of: comparison.rawValue)
+        else { throw OptionError(value.mark, "write a threshold like latency.p99 < 200ms") }
+        var (name, owner) = (compact[..<sign.lowerBound], Int?.none)
+        if Self.metric(name) == nil, let dot = name.firstIndex(of: "."),
+            !["latency", "ack"].contains(name[..<dot])
+        {
+            (owner, name) = (try group(String(name[..<dot]), value.mark), name[dot...].dropFirst())
+        }
+        guard let metric = Self.metric(name) else {
+            let counts = GroupTally.Count.allCases.map(\.rawValue).joined(separator: ", ")
+            throw OptionError(
+                value.mark, "unknown metric '\(name)'; use latency.p99, ack.max, memory, \(counts)")
+        }
+        guard metric != .memory || hasProcess else {
+            throw OptionError(value.mark, "memory needs --pid or pidFile")
+        }
+        let given = String(compact[sign.upperBound...])
+        let (limit, example): (Double?, String) =
+            switch metric {
+            case .count: (Int(given).map(Double.init), "100")
+            case .memory: (Units.bytes(given).map(Double.init), "512MiB")
+            case .latency, .acknowledgement:
+                (
+                    Double(given) == nil
+                        ? Units.duration(given).map { $0 / .microseconds(1) } : nil, "200ms"
+                )
+            }
+        guard let limit else {
+            throw OptionError(value.mark, "\(name) needs a limit such as \(example)")
+        }
+        return Threshold(text, group: owner, metric, comparison, limit)
+    }
+
+    private static func metric(_ name: Substring) -> Threshold.Metric? {
+        if let count = GroupTally.Count(rawValue: String(name)) { return .count(count) }
+        let parts = name.split(separator: ".", maxSplits: 1)
+        guard parts.count == 2 else { return name == "memory" ? .memory : nil }
+        guard
+            let percentile = parts[1] == "max"
+                ? 100 : parts[1].first == "p" ? Double(parts[1].dropFirst()) : nil,
+            (0...100).contains(percentile)
+        else { return nil }
+        return parts[0] == "latency"
+            ? .latency(percentile) : parts[0] == "ack" ? .acknowledgement(percentile) : nil
+    }
+}

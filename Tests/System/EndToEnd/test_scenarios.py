@@ -1,0 +1,151 @@
+"""`apus-perf run` against Apus and mosquitto, and through a proxy that tampers with one message."""
+
+import contextlib
+import os
+import signal
+import socket
+import subprocess
+import threading
+import unittest
+
+import certificates
+import destinations
+import harness
+from mqtt_client import Reader
+
+PERF = harness.BINARY + "-perf"
+EXAMPLES = harness.ROOT / "Perf/Scenarios"
+ECHO = """groups:
+  devices:
+    count: 4
+    subscribe: t/%i
+    publish: {topic: t/%i}
+    FIELDS
+stages:
+  - connect: devices
+  - {rate: {devices: 50}, duration: 1s}
+drain: 3s
+"""
+
+
+class Proxy(destinations.Port):
+    """Replaces the tenth PUBLISH on its way to a subscriber with the result of `change`."""
+
+    def __init__(self, address, change):
+        super().__init__()
+        self.target, self.change, self.count = address.split(":"), change, 0
+
+    def start(self):
+        self.socket.listen(128)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                client, broker = self.socket.accept()[0], socket.create_connection(self.target)
+                for ends in ((client, broker, False), (broker, client, True)):
+                    threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    def copy(self, source, target, tampers):
+        pending = b""
+        with source, contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                pending += data
+                with contextlib.suppress(EOFError):
+                    while True:
+                        reader = Reader(pending)
+                        counts = reader.read("B") >> 4 == 3 and tampers
+                        reader.take(reader.read("varint"))
+                        packet, pending = pending[:len(pending) - len(reader.rest)], reader.rest
+                        self.count += counts
+                        target.sendall(self.change(packet) if counts and self.count == 10 else packet)
+            target.shutdown(socket.SHUT_WR)
+
+
+@unittest.skipUnless(os.path.exists(PERF), "apus-perf is not beside the broker")
+class ScenarioTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        server = cls.cluster.certificate()
+        return certificates.listener("web", server, kind="wss")
+
+    def file(self, fields="", text=ECHO):
+        return self.cluster.write("scenario.yaml", text.replace("FIELDS", fields))
+
+    def launch(self, path, *arguments, address=None, **variables):
+        process = self.enterContext(subprocess.Popen(
+            [PERF, "run", path, "-h", address or self.node.listeners["tcp"], *arguments], text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=harness.ENVIRONMENT | variables))
+        self.addCleanup(process.kill)
+        return process
+
+    def expect(self, process, status, pattern):
+        output = process.communicate(timeout=2 * harness.PATIENCE_SECONDS)[0]
+        self.assertEqual(process.returncode, status, output)
+        self.assertRegex(output, pattern)
+
+    def wait_for_stage(self, process, name):
+        self.assertTrue(any(line.startswith(f"-- {name}") for line in process.stdout))
+
+    def test_the_smoke_test_passes_and_its_report_marks_the_stages(self):
+        report = self.cluster.directory / "report.html"
+        run = self.launch(EXAMPLES / "smoke.yaml", "--report", report, "--pid", str(self.node.process.pid))
+        self.expect(run, 0, "passed")
+        for words in ("Connections over time", "Memory over time", "reconnect devices", "backend.received &gt; 0"):
+            self.assertIn(words, report.read_text())
+
+    @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+    def test_the_smoke_test_passes_against_mosquitto(self):
+        broker = destinations.running(self, destinations.Mosquitto())
+        self.expect(self.launch(EXAMPLES / "smoke.yaml", address=broker.address), 0, "passed")
+
+    def test_every_example_is_valid(self):
+        users = self.cluster.write("users.csv", "user,password\na,b\n")
+        for path in EXAMPLES.iterdir():
+            self.expect(self.launch(path, "--dry-run", CREDENTIALS=users, DEVICES="1"), 0, "-- connect")
+
+    def test_one_lost_repeated_or_damaged_message_fails_the_run(self):
+        for change, words in [(lambda _: b"", "1 acknowledged and lost"), (lambda packet: packet * 2, "1 duplicates"),
+                              (lambda packet: packet[:-2] + b"??", "1 corrupt")]:
+            proxy = destinations.running(self, Proxy(self.node.listeners["tcp"], change))
+            self.expect(self.launch(self.file(), address=proxy.address), 1, words)
+
+    def test_a_reconnect_of_a_shared_group_hides_no_earlier_loss(self):
+        text = ECHO.replace("subscribe: t/%i", "subscribe: $share/g/t/#").replace("count: 4", "count: 1")
+        proxy = destinations.running(self, Proxy(self.node.listeners["tcp"], lambda _: b""))
+        path = self.file(text=text.replace("drain:", "  - duration: 3s\n  - reconnect: devices\ndrain:"))
+        self.expect(self.launch(path, address=proxy.address), 1, "1 acknowledged and lost")
+
+    def test_publishes_without_a_response_are_sent_again_after_a_crash(self):
+        port = self.enterContext(contextlib.closing(destinations.Port()))
+        node = self.enterContext(harness.Cluster()).start(1, {"listeners.tcp": port.address})[0]
+        text = ECHO.replace("drain: 3s", f"  - {{run: kill -STOP {node.process.pid}, duration: 1s}}\ndrain: 60s")
+        run = self.launch(self.file("session: persistent", text), address=port.address)
+        self.wait_for_stage(run, "drain")
+        node.restart(signal.SIGKILL)
+        self.expect(run, 0, "passed")
+
+    def test_credentials_come_from_a_file_and_a_refused_login_is_counted(self):
+        node = self.enterContext(harness.Cluster()).start(1, {"authentication.order": "store"})[0]
+        self.cluster.write("users.csv", node.ctl("users", "generate", "d", "--count", "4", "--tenant", "acme").stdout)
+        node.ctl("users", "generate", "acme/d2", "--replace")
+        self.expect(self.launch(self.file("credentials: users.csv"), address=node.listeners["tcp"]), 1, ": 1 logins")
+
+    def test_the_tls_group_is_chosen_and_printed(self):
+        path = self.file("transport: wss\n    tls: {authorities: server.crt, group: P-384}")
+        self.expect(self.launch(path, address=self.node.listeners["web"]), 0, "group secp384r1")
+
+    def test_an_interrupted_run_prints_its_results(self):
+        run = self.launch(self.file(text=ECHO.replace("drain: 3s", "  - duration: 1h")))
+        self.wait_for_stage(run, "hold")
+        run.send_signal(signal.SIGINT)
+        self.expect(run, 130, r"devices +[1-9]")
+
+    def test_a_threshold_or_command_that_fails_sets_the_exit_status(self):
+        for line, words in [("thresholds: [devices.sent > 99999]", "FAILED devices.sent"),
+                            ("  - run: exit 3", "status 3")]:
+            self.expect(self.launch(self.file(text=ECHO.replace("drain: 3s", line))), 1, words)
+
+    def test_a_mistake_is_named_with_its_line(self):
+        for fields in ("sesion: clean", "count: 5", "keepAlive: soon", "user: ${UNSET}", "will: {topic: a/+}", "port:"):
+            self.expect(self.launch(self.file(fields)), 64, "scenario.yaml:6: ")
