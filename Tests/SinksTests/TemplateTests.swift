@@ -96,7 +96,7 @@ import Testing
             #"[{"i":0,"v":1.5},{"i":1,"v":null}]"#
         ),
         ("text/csv", "${topic[1]},${payload.s}", "\"a b,c\",\"a\"\"\\😀\"\n"),
-        ("text/xml", "<a>${'<&'}</a>", "<a>&lt;&amp;</a>\n"),
+        ("text/csv", "${payload.s}", nil), ("text/xml", "<a>${'<&'}</a>", "<a>&lt;&amp;</a>\n"),
         ("body", #"m{a="${payload.s}"} ${topic[2]}"#, #"m{a="a\"\\😀"} 7\#n"#),
         ("url", "${payload.up}/x", nil), ("header", "${payload.nl}", nil),
         ("topic", "x/${topic[1:]}", "x/a b,c/7"), ("topic", "x/${property.k}", nil),

@@ -1,3 +1,4 @@
+import Base
 import Sinks
 
 /// Tells refused messages from a destination that refuses everything.
@@ -6,22 +7,30 @@ import Sinks
 /// in rounds with a growing pause between them:
 ///
 /// ```
-///   send the first held message again -- accepted --> the destination was at fault: resend all
-///   send some of the later messages ---- accepted --> the held ones were at fault: dead letters
+///   send the first held ones again ------ accepted --> the destination was at fault: resend all
+///   send some of the later messages ---- accepted --> the held ones get a last try, unless
+/// overtaken
 /// ```
 /// Owned by a `SinkMachine`, and bounded by the messages that it is given.
 struct RefusalRun<Entry> {
-    /// The batches that follow the first held message without a pause, and the most in one round.
+    /// The batches that follow the first held message without a pause.
     private static var firstAttempts: Int { 16 }
-    private static var attemptsMax: Int { 512 }
+    /// A destination that recovers during a round accepts a later message first. So the rounds stay
+    /// short for as long as most outages last, which is about 15 s.
+    private static var shortRounds: Int { 5 }
+    private static var shortAttempts: Int { 2 }
+    /// A later round takes a twentieth of the longest pause.
+    private static var roundTime: Duration { SinkLimits.retryDelayMax / 20 }
 
     private let blockAfter: Int
     private var refusals = 0
-    private var roundSize = Self.firstAttempts / 4
+    private var roundEnd = Instant.distantFuture
+    private var rounds = 0
     private var attemptsLeft = Self.firstAttempts
     private(set) var held: [(entry: Entry, reason: String)] = []
-    /// Whether the next batch is the first held message.
-    private(set) var isRetrying = false
+    /// The held message that is the next batch. The first one may be at fault too, so each round
+    /// tries one more.
+    private(set) var retried: Int?
 
     /// With 0, nothing is held.
     init(blockAfter: Int) { self.blockAfter = blockAfter }
@@ -46,27 +55,37 @@ struct RefusalRun<Entry> {
     }
 
     /// Whether the round allows another batch of later messages.
-    mutating func takeAttempt() -> Bool {
+    mutating func takeAttempt(now: Instant) -> Bool {
         attemptsLeft -= 1
-        return attemptsLeft >= 0
+        return attemptsLeft >= 0 && now < roundEnd
     }
 
     /// Returns the failure that explains the pause.
     mutating func endRound() -> ConnectorFailure {
-        isRetrying = true
+        restartRound()
         let subject = refusals == 1 ? "a message was" : "\(refusals) messages in a row were"
         return ConnectorFailure(
-            .configuration, "\(subject) refused, and none accepted since: \(held[0].reason)")
+            .configuration,
+            "\(subject) refused, and none accepted since (see deadLetters.blockAfter): "
+                + held[0].reason)
     }
 
-    /// The first held message was refused again.
-    mutating func beginRound(_ reason: String) {
-        roundSize = min(2 * roundSize, Self.attemptsMax)
-        (isRetrying, attemptsLeft, held[0].reason) = (false, roundSize, reason)
+    mutating func restartRound() { retried = held.isEmpty ? nil : 0 }
+
+    /// A held message was refused again.
+    mutating func recordRefusal(of index: Int, _ reason: String, now: Instant) {
+        held[index].reason = reason
+        guard index >= min(held.count - 1, rounds, Self.firstAttempts) else {
+            return retried = index + 1
+        }
+        rounds += 1
+        let roundSize = rounds <= Self.shortRounds ? Self.shortAttempts : .max
+        roundEnd = now + Self.roundTime
+        (retried, attemptsLeft) = (nil, roundSize)
     }
 
     mutating func remove(where isGone: (Entry) -> Bool) {
         held.removeAll { isGone($0.entry) }
-        if held.isEmpty { isRetrying = false }
+        if let retried, retried >= held.count { restartRound() }
     }
 }

@@ -31,7 +31,11 @@ package struct SinkMachine {
         let propertyBytes: Int
         let expiresAt: WallTime
         let addedAt: Instant
+        /// Whether the next refusal makes it a dead letter.
+        var isLastTry = false
     }
+
+    private typealias Entry = (message: SinkMessage, note: Note)
 
     private let bytesMax: Int
     private let delay: Duration
@@ -45,7 +49,7 @@ package struct SinkMachine {
     private var letters: [(letter: SinkMessage, receipt: QueueReceipt)] = []
     private var finished: [QueueReceipt] = []
     private var size: BatchSize
-    private var refusals: RefusalRun<(message: SinkMessage, note: Note)>
+    private var refusals: RefusalRun<Entry>
     private var sentAt = Instant.zero
     private var nextExpiryScan = WallTime.distantFuture
     private var counts = SinkCounts()
@@ -102,7 +106,10 @@ package struct SinkMachine {
     }
 
     /// Ends the wait after a failure, because its cause has probably gone.
-    package mutating func retryNow() { backoff.retryNow() }
+    package mutating func retryNow() {
+        backoff.retryNow()
+        refusals.restartRound()
+    }
 
     // MARK: Decisions
 
@@ -114,9 +121,9 @@ package struct SinkMachine {
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(SinkLimits.writeMessages).map(\.letter))
         }
-        if let first = refusals.held.first {
-            if refusals.isRetrying { return .send([first.entry.message]) }
-            guard head < waiting.count, refusals.takeAttempt() else {
+        if !refusals.held.isEmpty {
+            if let index = refusals.retried { return .send([refusals.held[index].entry.message]) }
+            guard head < waiting.count, refusals.takeAttempt(now: now) else {
                 backoff.fail(refusals.endRound(), now: now)
                 return .wait(until: backoff.retryAt)
             }
@@ -142,12 +149,17 @@ package struct SinkMachine {
                 handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
         }
         let stall = ConnectorFailure(.temporary, "nothing was confirmed")
-        if refusals.isRetrying {
+        if let index = refusals.retried {
             if let rejection = result.rejections.first {
-                return refusals.beginRound(rejection.reason)
+                return refusals.recordRefusal(of: index, rejection.reason, now: now)
             }
-            guard result.handled > 0 else { return backoff.fail(result.failure ?? stall, now: now) }
-            restoreHeld()
+            guard result.handled > 0 else {
+                refusals.restartRound()
+                return backoff.fail(result.failure ?? stall, now: now)
+            }
+            let held = refusals.end()
+            for (entry, reason) in held[..<index] { setAside(entry, reason) }
+            restore(held[index...].map(\.entry))
         }
         let handled = min(max(result.handled, 0), count)
         remove(handled, rejecting: result.rejections)
@@ -164,7 +176,7 @@ package struct SinkMachine {
         guard cause.kind != .message else { return }
         counts.retried += count
         var failure = cause
-        if cause.suspect == .content, count == 1, size.failuresInRow > 1 {
+        if cause.suspect != nil, count == 1, size.failuresInRow > 1 {
             let topic = String(decoding: waiting[head].topic.prefix(100), as: UTF8.self)
             failure.reason +=
                 " (for message \(waiting[head].id) on \(topic) alone; `sinks skip` sets it aside)"
@@ -176,8 +188,7 @@ package struct SinkMachine {
         if !refusals.held.isEmpty { _ = refusals.endRound() }
     }
 
-    private mutating func restoreHeld() {
-        let held = refusals.end().map(\.entry)
+    private mutating func restore(_ held: [Entry]) {
         waiting.insert(contentsOf: held.map(\.message), at: head)
         notes.insert(contentsOf: held.map(\.note), at: head)
         waitingBytes += held.reduce(0) { $0 + $1.note.receipt.byteCount }
@@ -207,28 +218,48 @@ package struct SinkMachine {
 
     private mutating func remove(_ count: Int, rejecting rejections: [SendResult.Rejection]) {
         var rejections = rejections[...]
+        var (released, accepted) = ([(entry: Entry, reason: String)](), Set<[UInt8]>())
         for offset in 0..<count {
             let note = notes[head + offset]
             waitingBytes -= note.receipt.byteCount
             while let stale = rejections.first, stale.offset < offset { rejections.removeFirst() }
             guard let rejection = rejections.first, rejection.offset == offset else {
-                if refusals.isOngoing {
-                    for (entry, reason) in refusals.end() { setAside(entry, reason) }
-                }
+                if refusals.isOngoing { released += refusals.end() }
+                if !released.isEmpty { accepted.insert(waiting[head + offset].topic) }
                 counts.delivered += 1
                 finished.append(note.receipt)
                 continue
             }
             let entry = (waiting[head + offset], note)
-            if !refusals.hold(entry, rejection) { setAside(entry, rejection.reason) }
+            if note.isLastTry || !refusals.hold(entry, rejection) {
+                setAside(entry, rejection.reason)
+            }
         }
         head += count
         size.recordDone(count)
+        if !released.isEmpty { release(released, overtakenOn: accepted) }
         guard head * 2 >= waiting.count else { return }
         (waiting, notes, head) = (Array(waiting[head...]), Array(notes[head...]), 0)
     }
 
-    private mutating func setAside(_ entry: (message: SinkMessage, note: Note), _ reason: String) {
+    /// The destination may have recovered just now, so the held messages get a last try wherever
+    /// that keeps their topic in order.
+    private mutating func release(
+        _ held: [(entry: Entry, reason: String)], overtakenOn topics: Set<[UInt8]>
+    ) {
+        var again: [Entry] = []
+        for (var entry, reason) in held {
+            entry.note.isLastTry = true
+            if refusals.held.isEmpty, !topics.contains(entry.message.topic) {
+                again.append(entry)
+            } else {
+                setAside(entry, reason)
+            }
+        }
+        restore(again)
+    }
+
+    private mutating func setAside(_ entry: Entry, _ reason: String) {
         var message = entry.message
         message.properties.removeSubrange(entry.note.propertyBytes...)
         letters.append((message.asDeadLetter(reason: reason), entry.note.receipt))

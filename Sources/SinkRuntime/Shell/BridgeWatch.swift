@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Inbox
 import NodeAPI
 import Sinks
 
@@ -35,17 +36,20 @@ struct BridgeWatch {
         }
     }
 
-    /// After a takeover the new owner reports the state, so this one must stay silent.
     mutating func finish(_ state: BridgeState) {
         guard state.topic != nil else { return }
-        let stored = channel?.configuration.snapshot.connector(run.record.role, run.record.name)
-        guard !run.channel.isClosed || stored?.record.isDeleted != false else { return }
         publish(false, to: state.topic)
         _ = channel?.wait(for: [response])
     }
 
     private mutating func publish(_ isConnected: Bool, to topic: [UInt8]?) {
         guard let topic, published != isConnected, let channel else { return }
+        // After a takeover the new owner reports the state, so this one must stay silent.
+        guard let queue = try? SinkQueue(run.queue.name, channel).summary(),
+            queue.ownerEpoch == run.epoch || !queue.isStored
+        else {
+            return retryAt = EventLoop.clock + SinkLimits.reviewInterval
+        }
         var message = AdminMessage(topic: topic)
         (message.payload, message.publisher) = (
             Array((isConnected ? "1" : "0").utf8), run.record.publisher

@@ -50,12 +50,13 @@ struct LetterReplay {
     }
 
     /// Removes one letter, after a replay of its message if `replays` is set.
-    func remove(_ sequence: UInt64, _ letter: DeadLetter, replays: Bool) throws(SinkError) {
-        var isRemoved = false
+    func remove(_ letter: DeadLetter, replays: Bool) throws(SinkError) {
+        var (isRemoved, left) = (false, Int(try queue.summary().queuedMessages))
         try read { entries, reader throws(SinkError) in
-            guard let own = entries.first(where: { $0.receipt.sequence == sequence }) else {
+            guard let own = entries.first(where: { DeadLetter($0.message).id == letter.id }) else {
                 try moveToEnd(entries, reader)
-                return false
+                left -= entries.count
+                return left <= 0
             }
             if replays, let failure = try resend([letter])[0] {
                 throw SinkError(.conflict, failure.reason)
@@ -72,8 +73,7 @@ struct LetterReplay {
 
     /// Passes pages to `body` until it returns true or the time is over.
     private func read(_ body: ([Entry], QueueReader) throws(SinkError) -> Bool) throws(SinkError) {
-        let (seen, channel) = (try queue.summary(), queue.channel)
-        let epoch = try queue.attach(after: seen, limits: seen.limits).epoch
+        let (epoch, channel) = (try attach(), queue.channel)
         defer { queue.detach(epoch) }
         let reader = QueueReader(
             queue, epoch, window: (SinkLimits.writeMessages, SinkLimits.writeBytes))
@@ -84,6 +84,22 @@ struct LetterReplay {
             if !entries.isEmpty, try body(entries, reader) { return }
             channel.wakeup.wait(after: signals, until: min(reader.deadline, deadline))
         }
+    }
+
+    /// Waits for another request that is making progress. Replacing it would repeat its letters.
+    private func attach() throws(SinkError) -> OwnerEpoch {
+        var last = (oldest: UInt64?.none, at: EventLoop.clock)
+        while EventLoop.clock < deadline {
+            let (seen, oldest) = (try queue.summary(), try queue.progress()?.oldestSequence)
+            if oldest != last.oldest { last = (oldest, EventLoop.clock) }
+            if !seen.isAttached || EventLoop.clock - last.at > SinkLimits.requestTime,
+                let attachment = try? queue.attach(after: seen, limits: seen.limits)
+            {
+                return attachment.epoch
+            }
+            ThreadPause.wait(for: SinkLimits.waitSlice)
+        }
+        throw SinkError(.conflict, "another request works on the dead letters; retry")
     }
 
     private func moveToEnd(_ entries: [Entry], _ reader: QueueReader) throws(SinkError) {

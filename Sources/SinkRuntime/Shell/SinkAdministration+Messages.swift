@@ -19,18 +19,18 @@ extension SinkAdministration {
     }
 
     /// Returns a whole letter.
-    package func deadLetter(_ id: String, of record: StoredConnector) throws(SinkError) -> (
-        sequence: UInt64, letter: DeadLetter
-    ) {
+    package func deadLetter(_ id: String, of record: StoredConnector) throws(SinkError)
+        -> DeadLetter
+    {
         try require(.budgets, for: "single dead letters")
         var first: UInt64 = 0
         repeat {
             guard EventLoop.clock < deadline else { throw SinkError(.refused(.busy)) }
             let page = try SinkQueue(record.deadLetterQueue, channel).read(
                 from: first, limit: InboxLimits.listPageMax)
-            for (sequence, message) in page.entries {
+            for (_, message) in page.entries {
                 let letter = DeadLetter(message)
-                if letter.id == id { return (sequence, letter) }
+                if letter.id == id { return letter }
             }
             first = page.next
         } while first != 0
@@ -40,9 +40,9 @@ extension SinkAdministration {
     package func removeDeadLetter(_ id: String, of record: StoredConnector, replays: Bool)
         throws(SinkError)
     {
-        let (sequence, letter) = try deadLetter(id, of: record)
+        let letter = try deadLetter(id, of: record)
         try LetterReplay(record, channel, deadline: deadline).remove(
-            sequence, letter, replays: replays)
+            letter, replays: replays)
     }
 
     /// Returns the number of letters.

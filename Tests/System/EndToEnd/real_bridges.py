@@ -14,8 +14,9 @@ SECTIONS = [
     "topic # both 1",
     'topic # both 1 "" site/',
     "topic # out 1 a/ site/a/\ntopic # out 1 b/ other/\ntopic # in 1 c/ site/b/",
-    "topic a/# in 0\ncleansession true",
-    "topic a/# both 1\nbridge_protocol_version mqttv50",
+    "topic a/# in 1\ntopic b/# in 0\ncleansession true",
+    # Without `cleansession`, Apus delivers more: the MQTT 5 bridge of mosquitto 2.0 never keeps its session.
+    "topic a/# both 1\nbridge_protocol_version mqttv50\ncleansession true\nlocal_cleansession false",
     "topic a/+ out 1\ntopic b/# in 1\ntry_private false",
     'topic "" out 1 a/1 renamed\ntopic +/1 in 1 from/ site/',
     "topic a/# out 1\ntopic b/# in 1\nbridge_outgoing_retain false\nkeepalive_interval 5",
@@ -43,7 +44,7 @@ def deliveries(section, is_apus):
             local = stack.enter_context(harness.Cluster()).start()[0]
             assert local.ctl("sinks", "import", "-", stdin=text).returncode == 0
         else:
-            local = stack.enter_context(contextlib.closing(Mosquitto("queue_qos0_messages true", text)))
+            local = stack.enter_context(contextlib.closing(Mosquitto(text)))
             local.start()
         sides, seen = {"local": local, "remote": remote}, set()
 
@@ -55,7 +56,8 @@ def deliveries(section, is_apus):
                     client.publish(f"a/{name}-{phase}", "retained", retain=True)
 
         def settle():
-            harness.wait_until(lambda: all(retained(side, STATE) == {(STATE, b"1")} for side in sides.values()))
+            informed = [local] if "outgoing_retain" in section else [local, remote]
+            harness.wait_until(lambda: all(retained(side, STATE) == {(STATE, b"1")} for side in informed))
             time.sleep(SETTLE_SECONDS)
 
         for side in sides.values():

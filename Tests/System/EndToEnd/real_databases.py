@@ -34,6 +34,7 @@ class ClickHouse(Program):
     def start(self):
         (self.directory / "conf.xml").write_text(
             f"<yandex><listen_host>127.0.0.1</listen_host><http_port>{self.port}</http_port><path>./</path>"
+            "<logger><console>1</console><level>warning</level></logger>"
             "<mark_cache_size>1000000</mark_cache_size><profiles><default/></profiles><quotas><default/></quotas>"
             "<users><default><password/><networks><ip>127.0.0.1</ip></networks><profile>default</profile>"
             "<quota>default</quota></default></users></yandex>")
@@ -75,7 +76,7 @@ class RecipeTests(ConnectorTest):
         influx.run("CREATE DATABASE iot")
         self.deliver("zigbee", influx, "zigbee2mqtt/Living room", lambda number: {
             "linkquality": number, "battery": 99.5 if number % 2 else None, "update": {"state": 'is "idle"'}})
-        query = "SELECT count(linkquality), count(battery), count(update_state) FROM zigbee WHERE device = 'Living room'"
+        query = "SELECT count(linkquality), count(battery), count(update_state) FROM zigbee WHERE device='Living room'"
         self.assertEqual(influx.run(query), [[COUNT, COUNT / 2, COUNT]])
         self.deliver("tasmota", influx, "tele/plug/SENSOR", lambda number: {"Time": device_time(number)} | (
             {"ENERGY": {"Power": 1500}} if number % 2 else {"AM2301": {"Temperature": 21}}))

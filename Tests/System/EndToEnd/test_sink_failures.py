@@ -5,8 +5,8 @@ import time
 import unittest
 
 import destinations
-import harness
 from destinations import Mosquitto, Web, running
+from harness import wait_until
 from test_connectors import NUMBERS, ConnectorTest
 
 
@@ -60,8 +60,8 @@ class DestinationTests(ConnectorTest):
     def test_the_history_has_the_backlog(self):
         self.create(http={"url": f"http://{self.silent_address()}"})
         self.publish("1", "2")
-        harness.wait_until(lambda: any(
-            sample["gauges"]["backlog"] == 2 for sample in self.node.api("GET", self.path + "/history").json["samples"]))
+        wait_until(lambda: any(
+            one["gauges"]["backlog"] == 2 for one in self.node.api("GET", self.path + "/history").json["samples"]))
 
 
 @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
@@ -90,3 +90,27 @@ class RemoteBrokerTests(ConnectorTest):
         remote.start()
         self.assert_receives(state, "1")
         self.assert_receives(self.subscriber(remote, "r/1"), "kept")
+
+
+@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+class OwnerTests(ConnectorTest):
+    node_count = 3
+
+    def test_the_state_topic_follows_the_new_owner(self):
+        remote = running(self, Mosquitto())
+        for node in self.nodes:
+            node.options["node.name"] = f"node-{node.name}"
+        self.client.close()
+        self.cluster.restart()
+        self.create(mqtt={"address": remote.address, "stateTopic": "state"})
+
+        def owner():
+            return self.node.api("GET", self.path).json["partitions"][0].get("owner")
+
+        first = wait_until(lambda: (owner() or "").startswith("node-") and owner())
+        self.node.ctl("node", "drain", first)
+        wait_until(lambda: owner() not in (first, None))
+        self.node.ctl("node", "undrain", first)
+        wait_until(lambda: owner() == first and sum(
+            value for node in self.nodes for name, value in node.metrics().items() if "sink_partitions{" in name) == 1)
+        wait_until(lambda: self.node.api("GET", "/retained/state").json["payload"] == "1")

@@ -48,7 +48,7 @@ extension SinkEndpoint {
         try request.allowQuery("tenant")
         let record = try find(request.parameters[0], request).record
         let letter = try await run(request) {
-            try $0.deadLetter(request.parameters[1], of: record).letter
+            try $0.deadLetter(request.parameters[1], of: record)
         }
         let (message, properties) = (
             letter.message, AdminProperties(encoded: letter.message.properties)

@@ -34,12 +34,17 @@ struct BodyTemplate: Sendable {
         } else if template.isSingleField {
             if isLines {
                 form = .passed(
-                    PassedLines(placeholder: template.placeholders[0], unit: isInflux ? unit : nil))
+                    PassedLines(
+                        placeholder: template.placeholders[0], unit: isInflux ? unit : nil,
+                        isCSV: type.contains("csv")))
             }
         } else if let typed = Self.escaping(
             template, by: isInflux && type.contains("urlencoded") ? "" : type)
         {
             form = .text(typed)
+            if isLines, type.contains("xml") || type.contains("urlencoded") {
+                warning = "http.body is one document, but a request has many; set format: single"
+            }
         } else if Self.isPrometheus(template, type + " " + url) {
             form = .samples(Self.lines(of: try template.asPrometheus()))
         } else {

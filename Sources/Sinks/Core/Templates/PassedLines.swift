@@ -7,6 +7,7 @@ struct PassedLines: Sendable {
     let placeholder: Template.Placeholder
     /// The nanoseconds in one unit of a timestamp. Nil unless the destination is InfluxDB.
     let unit: Int64?
+    let isCSV: Bool
 
     func write(_ fields: inout MessageFields, to writer: inout ByteWriter) throws(TemplateError) {
         let text = try placeholder.value(&fields).bytes
@@ -14,7 +15,7 @@ struct PassedLines: Sendable {
         if lines.isEmpty { writer.append(ascii: "\n") }
         for line in lines {
             let shape = Self.shape(of: line)
-            guard shape != .open else {
+            guard isCSV ? line.count(where: { $0.scalar == "\"" }) % 2 == 0 : shape != .open else {
                 throw TemplateError(
                     "\(placeholder.source) has an open quote or ends with a backslash")
             }
