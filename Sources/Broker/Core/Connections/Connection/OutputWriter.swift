@@ -74,6 +74,10 @@ struct OutputWriter: ~Copyable {
             OutputCursors.Cursor(
                 position: destination, room: room.count, written: 0, before: before,
                 session: session))
+        // Many outputs fill their blocks in step, so a block must count before it is full.
+        if before >= OutputBacklogs.bytesMin, session.pointee.phase == .live {
+            recordBacklog(cursors[pointer: session.pointee.cursor].pointee, shared: 0, session)
+        }
         return destination
     }
 
@@ -170,12 +174,23 @@ struct OutputWriter: ~Copyable {
     private mutating func stopIfFull(_ session: SessionHandle) {
         let tenant = session.pointee.tenant
         // QoS 0 is still copied to a full output, until the tenant is full too.
-        let isBurst = memory.checkBurst(tenant)
+        let (isBurst, hasBegun) = memory.checkBurst(tenant)
+        if hasBegun { stopBacklogs(of: tenant) }
         guard !session.pointee.flags.contains(.outputFull) else { return }
         if isBurst
             || memory.isFull(tenant)
                 && port.use({ $0.stalledOutputBytes(session.pointee.connection) }) != nil
         {
+            session.pointee.flags.insert(.outputFull)
+        }
+    }
+
+    private func stopBacklogs(of tenant: TenantSlot) {
+        for index in 0..<cursors.count {
+            let cursor = cursors[pointer: index].pointee
+            guard let session = cursor.session, session.pointee.tenant == tenant,
+                cursor.before >= OutputBacklogs.bytesMin
+            else { continue }
             session.pointee.flags.insert(.outputFull)
         }
     }

@@ -15,6 +15,7 @@ struct MemoryAccount: ~Copyable {
         var otherPublished = 0
         var verdict = MemoryShares.Verdict()
         var isActive = false
+        var isBurst = false
     }
 
     /// The charges after which the totals are published at the end of the turn. Smaller changes
@@ -48,13 +49,13 @@ struct MemoryAccount: ~Copyable {
     }
 
     /// Whether the tenant has copied too much in this turn. It is then full until the turn ends.
-    mutating func checkBurst(_ tenant: TenantSlot) -> Bool {
+    mutating func checkBurst(_ tenant: TenantSlot) -> (isBurst: Bool, hasBegun: Bool) {
         let index = Int(tenant.index)
         guard lines[index].otherBytes - lines[index].otherPublished > turnBytesMax else {
-            return false
+            return (false, false)
         }
         (lines[index].verdict.isFull, hasFullTenant, isDue) = (true, true, true)
-        return true
+        return (true, !exchange(&lines[index].isBurst, with: true))
     }
 
     mutating func recordEnqueued(_ record: SharedBlock, _ tenant: TenantSlot) {
@@ -109,6 +110,7 @@ struct MemoryAccount: ~Copyable {
             }
             let verdict = tenants.memoryVerdict(tenant, load.shares(limits))
             lines[index].verdict = verdict
+            lines[index].isBurst = false
             lines[index].otherPublished = lines[index].otherBytes
             lines[index].isActive = !isReview || lines[index].published != 0 || verdict.isFull
             hasFullTenant = hasFullTenant || verdict.isFull
