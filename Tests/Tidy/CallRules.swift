@@ -33,7 +33,8 @@ enum CallRules {
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
-        "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Verification/StateRepair",
+        "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Node/NodeMemory",
+        "Sources/KV/Shell/Verification/StateRepair",
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",

@@ -4,8 +4,7 @@
 /// | Since the record | The downtime counts as |
 /// |---|---|
 /// | the machine has not rebooted | the difference of the boot clock, which is exact |
-/// | it has, or nobody knows | the least of the wall clock's difference, the uptime and
-/// `unprovenMax` |
+/// | it has, or nobody knows | the least of the wall clock's difference, uptime, `unprovenMax` |
 package struct ClockRecord: Equatable, Sendable {
     /// The machine's clocks at one moment.
     package struct Reading: Equatable, Sendable {

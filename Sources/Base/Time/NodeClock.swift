@@ -9,8 +9,11 @@
 /// broker is wall time instead.
 ///
 /// Shared by all threads of a node. All leads are in milliseconds.
+@usableFromInline
 package final class NodeClock: Sendable {
-    private enum Cell: Int, CaseIterable { case clusterLead, confirmed, isSynchronized }
+    private enum Cell: Int, CaseIterable {
+        case clusterLead, confirmed, isSynchronized, hasLeads, lowLead, highLead
+    }
 
     /// The steady time at which the machine booted. It may be before 1970.
     package let origin: Int64
@@ -18,7 +21,6 @@ package final class NodeClock: Sendable {
     /// messages.
     package let messageLead: Int64
     private let cells = AtomicCells(count: Cell.allCases.count)
-    private let peerLeads = Guarded<ClosedRange<Int64>?>(nil)
 
     package init(
         _ time: WallTime, at now: Instant, confirmed: WallTime = .zero, messageLead: Int64 = 0
@@ -62,8 +64,22 @@ package final class NodeClock: Sendable {
     /// The leads of wall time over steady time that no majority of the nodes contradicts. Nil with
     /// fewer than three known clocks.
     package var plausibleWallLeads: ClosedRange<Int64>? {
-        get { peerLeads.withLock { $0 } }
-        set { peerLeads.withLock { $0 = newValue } }
+        get {
+            guard cells.acquire(Cell.hasLeads.rawValue) != 0 else { return nil }
+            // The two may be of successive updates.
+            let (low, high) = (
+                Int64(bitPattern: cells.load(Cell.lowLead.rawValue)),
+                Int64(bitPattern: cells.load(Cell.highLead.rawValue))
+            )
+            return min(low, high)...max(low, high)
+        }
+        set {
+            if let newValue {
+                cells.publish(Cell.lowLead.rawValue, UInt64(bitPattern: newValue.lowerBound))
+                cells.publish(Cell.highLead.rawValue, UInt64(bitPattern: newValue.upperBound))
+            }
+            cells.publish(Cell.hasLeads.rawValue, newValue == nil ? 0 : 1)
+        }
     }
 
     /// This node's wall time, or the median of all nodes if that is more than five seconds away.

@@ -48,6 +48,13 @@ extension RaftNode {
                 slice.start = next
             }
             if slice.entries.isEmpty, !evenIfEmpty { return false }
+            if table.members[position].state == .probe,
+                slice.entries.payloadByteCount > options.probeByteCountMax
+            {
+                sendAppend(to: position, after: previousTerm, [])
+                table.members[position].isFlowPaused = true
+                return true
+            }
             sendAppend(to: position, after: previousTerm, slice.entries)
             return true
         } catch {

@@ -34,6 +34,9 @@ package struct RaftOptions: Sendable {
     /// The limits on appends in flight to one follower.
     package var inflightCountMax = 256
     package var inflightByteCountMax: UInt64 = .max
+    /// A probe with more payload bytes is sent empty. It is repeated with every heartbeat, which
+    /// would fill a thin link with copies.
+    package var probeByteCountMax: UInt64 = .max
     /// Enables CheckQuorum: a leader steps down if no quorum responds, and followers of a live
     /// leader refuse to vote.
     package var checksQuorum = false

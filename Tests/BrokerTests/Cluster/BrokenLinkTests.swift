@@ -89,7 +89,7 @@ struct BrokenLinkTests {
         cluster.rig.cutOff = [2]
         cluster.pass(seconds: 3)
         #expect(cluster.connack(from: 2) == .serverUnavailable && cluster.connected.count == 3)
-        cluster.pass(seconds: 5)
+        cluster.pass(seconds: 8)
         #expect(cluster.connected == [0, 1])
         #expect(cluster.clients[2].disconnect?.reasonCode == .serverShuttingDown)
     }

@@ -282,9 +282,9 @@ struct ClusterTests {
         _ = rig.settle(all, 500) { false }
         for node in 0..<3 {
             rig.kill(node, losesPower: false)
-            // The nodes are down for a minute.
-            rig.setClock(of: node, byMilliseconds: node == fast ? 660_000 : 60_000)
         }
+        rig.skip(.seconds(60))
+        rig.setClock(of: fast, byMilliseconds: 600_000)
         for node in 0..<2 { rig.revive(node) }
         #expect(rig.run(40_000) { (0..<2).allSatisfy(rig.isServing) })
         connect()

@@ -28,6 +28,8 @@ TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_st
 # archive.py gives this tenant settings, a user, rules and a ban.
 CONFIGURED_TENANT = "staff"
 MARKER = "end of the queue"
+# After a downtime that did not count, the header of a new message also holds the offset to the wall time.
+WALL_OFFSET_BYTES = 16
 
 
 def summary(items):
@@ -67,11 +69,15 @@ def retained_by_mqtt(node, tenant, count):
     return sorted(messages, key=lambda message: message["topic"])
 
 
-def inspect(node):
+def inspect(node, marker_growth=0):
     """Reads sessions, subscriptions and retained messages without changing them."""
     result = {name: node.metric(name) for name in TOTALS}
     for tenant in USERS:
-        result[f"{tenant} sessions"] = summary([one for one in sessions(node, tenant) if one["stored"]])
+        stored = [one for one in sessions(node, tenant) if one["stored"]]
+        for session in stored:
+            markers = sum(not one["filter"].startswith("$share/") for one in session["subscriptions"])
+            session["queuedBytes"] -= markers * marker_growth
+        result[f"{tenant} sessions"] = summary(stored)
         retained = [pick(one, RETAINED_FIELDS) for one in details(node, tenant, "retained", "topic")]
         result[f"{tenant} retained by HTTP"] = summary(retained)
         result[f"{tenant} retained by MQTT"] = summary(retained_by_mqtt(node, tenant, len(retained)))

@@ -87,9 +87,10 @@ def steps(cluster, release):
     yield from inspect(nodes, "opened", release)
     # The restart then replays a log that both versions have written.
     content.publish_markers(nodes[-1])
+    has_offset = "DOWNTIME_NOT_COUNTED" in nodes[-1].data.with_suffix(".log").read_text()
     cluster.kill()
     cluster.start()
-    yield from inspect(nodes, "restarted", release)
+    yield from inspect(nodes, "restarted", release, content.WALL_OFFSET_BYTES if has_offset else 0)
     yield "drained", content.drain(nodes)
     if format3.is_in(release):
         yield "sink", format3.drain(nodes[0])
@@ -112,14 +113,15 @@ def access_steps(cluster, release):
         yield "access", (format3 if format3.is_in(release) else content).try_access(node)
 
 
-def inspect(nodes, step, release):
+def inspect(nodes, step, release, marker_growth=0):
     # The metrics count a node's own replicas, which may lag behind their leaders.
     wait_until(
         lambda: len({tuple(node.metric(name) for name in content.TOTALS) for node in nodes}) == 1,
         "all nodes report the same totals")
     tenant = "plant" if release in PLANT_RELEASES else None if release == FIRST_RELEASE else content.CONFIGURED_TENANT
     for node in nodes:
-        yield step, content.inspect(node) | (content.inspect_configuration(node, tenant) if tenant else {})
+        found = content.inspect(node, marker_growth)
+        yield step, found | (content.inspect_configuration(node, tenant) if tenant else {})
 
 
 def compare(results, name, expected):

@@ -1,5 +1,5 @@
-// Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the wall
-// clock in seconds, and the delay of each sync in milliseconds.
+// Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the
+// wall clock in seconds, and the delay of each sync in milliseconds.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -39,13 +39,16 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     static int (*original)(clockid_t, struct timespec *);
     if (original == NULL) original = dlsym(RTLD_NEXT, "clock_gettime");
     int result = original(clock, time);
-    if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE) time->tv_sec += faults->clock_error;
+    if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)
+        time->tv_sec += faults->clock_error;
     return result;
 }
 
 // The kernel compares a deadline with the true clock. One below 10^9 s is of the monotonic clock.
-int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *end) {
-    if (end->tv_sec < 1000000000) return pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, end);
+int pthread_cond_timedwait(
+    pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *end) {
+    if (end->tv_sec < 1000000000)
+        return pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, end);
     struct timespec true_end = {end->tv_sec - faults->clock_error, end->tv_nsec};
     return pthread_cond_clockwait(condition, lock, CLOCK_REALTIME, &true_end);
 }

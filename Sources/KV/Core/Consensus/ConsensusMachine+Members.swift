@@ -21,7 +21,8 @@ extension ConsensusMachine {
         }
         guard let reconfiguration = group.reconfiguration else { return }
         let step = MembersStep.next(
-            of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id
+            of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id,
+            slow: group.node.table.members.filter { isOnlySlow($0, group) }.map(\.id)
         ) { replica in
             group.node.table.members.contains { $0.id == replica && isReached($0, group) }
         }
@@ -35,6 +36,12 @@ extension ConsensusMachine {
             // Try only once. If the transfer fails, this replica stays leader and does not block on
             // it again.
             group.reconfiguration = nil
+            // A node that is catching up would keep the range waiting.
+            guard
+                group.node.table.members.contains(where: {
+                    $0.id == transferee && maySucceed($0, in: group)
+                })
+            else { break }
             group.node.transferLeader(to: transferee)
         }
         markDirty(group)
@@ -47,6 +54,15 @@ extension ConsensusMachine {
             let node = group.members.node(of: replica.id)
         else { return false }
         return peers.mayLead(node, electionTicks: options.electionTicks)
+    }
+
+    /// Whether a replica receives the log on a node that has a slow disk, and no other trouble.
+    private func isOnlySlow(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
+        guard replica.state == .replicate, let node = group.members.node(of: replica.id),
+            let view = connectivity.view
+        else { return false }
+        return health.hasLateDisk(node) && peers.silence(of: node) < options.electionTicks
+            && !(view.stopping + view.excluded + view.lagging).contains(node)
     }
 
     // MARK: Shedding leadership

@@ -105,6 +105,7 @@ extension ConsensusMachine {
         node.applyingWeightMax = .max
         node.uncommittedByteCountMax = options.uncommittedBytesMax
         node.inflightByteCountMax = options.inflightBytesMax
+        node.probeByteCountMax = options.probeBytesMax
         node.checksQuorum = true
         node.hasPreVote = true
         node.disablesProposalForwarding = true

@@ -27,6 +27,7 @@ package struct ConsensusOptions: Sendable {
     /// The limits on entry bytes in one message to another node, and in all messages in flight.
     package var messageBytesMax: UInt64 = 1 << 20
     package var inflightBytesMax: UInt64 = 16 << 20
+    package var probeBytesMax: UInt64 = 4 << 10
     /// The memory limit, over all ranges, for entries that are applied here but that other replicas
     /// may still need. A replica that falls further behind is sent a snapshot.
     package var logMemoryMax = 256 << 20
@@ -83,7 +84,7 @@ package final class ConsensusMachine {
     let isLogDamaged: Bool
     /// True if the log was found corrupt at this or any earlier start. The node may have hosted
     /// replicas that it has no record of, so it cannot assume that an unknown replica is new.
-    let wasLogEverDamaged: Bool
+    var wasLogEverDamaged: Bool { isLogDamaged || removed[Self.logDamageMarker] != nil }
     /// Persists `wasLogEverDamaged` in the log, as a removed replica of a range that never exists.
     private static let logDamageMarker = RangeID(store: .system, number: .max)
     var groups = GroupTable()
@@ -139,7 +140,6 @@ package final class ConsensusMachine {
         removed = recovery.removed
         ends = recovery.ends
         isLogDamaged = !recovery.damage.isEmpty
-        wasLogEverDamaged = isLogDamaged || recovery.removed[Self.logDamageMarker] != nil
         self.options = options
         recovered = Dictionary(uniqueKeysWithValues: recovery.ranges.map { ($0.id, $0) })
         // Mix in the node ID: nodes that drew the same election timeouts would split the vote
@@ -251,13 +251,14 @@ package final class ConsensusMachine {
         tickReceiving()
         tickRecovery()
         let visitsQuiescent = mustVisitQuiescentGroups
+        let isElectionTick = peers.ticks % electionStride == 0
         for group in groups.values where visitsQuiescent || !group.node.isQuiescent {
             checkMembership(group)
             if group.node.isQuiescent { wakeIfLeaderSilent(group) }
             if group.node.isQuiescent { continue }
             seekLeader(of: group)
             changeMembers(of: group)
-            group.node.tick()
+            if isElectionTick || group.node.leader != .none { group.node.tick() }
             // Followers may have caught up even though nothing new was written.
             trim(group)
             markDirty(group)

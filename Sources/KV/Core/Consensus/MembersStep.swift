@@ -21,10 +21,11 @@ package enum MembersStep: Equatable {
     case preferLeader(ReplicaID)
 
     /// `lost` are the replicas that their nodes no longer have. `hasLog` says whether a replica is
-    /// currently receiving the log; it is false for a node that is down.
+    /// currently receiving the log; it is false for a node that is down. The `slow` replicas
+    /// receive it too, and may vote, but should not lead.
     package static func next(
         of members: GroupMembers, towards reconfiguration: ReconfigureRequest, lost: Set<ReplicaID>,
-        leader: ReplicaID, hasLog: (ReplicaID) -> Bool
+        leader: ReplicaID, slow: [ReplicaID] = [], hasLog: (ReplicaID) -> Bool
     ) -> MembersStep {
         let configuration = members.configuration
         if reconfiguration.voters.isEmpty { return .done }
@@ -39,8 +40,9 @@ package enum MembersStep: Equatable {
 
         let voters = reconfiguration.voters.compactMap(alive)
         let learners = reconfiguration.learners.compactMap(alive).filter { !voters.contains($0) }
+        func mayVote(_ replica: ReplicaID) -> Bool { hasLog(replica) || slow.contains(replica) }
         let promoted = voters.filter { !configuration.voters.incoming.contains($0) }
-        guard promoted.allSatisfy(hasLog) else { return .wait }
+        guard promoted.allSatisfy(mayVote) else { return .wait }
         var changes = promoted.map { ReplicaChange(.addVoter, $0) }
         let leaving = configuration.members.ids.filter {
             !voters.contains($0) && !learners.contains($0)
@@ -48,7 +50,7 @@ package enum MembersStep: Equatable {
         let demoted = learners.filter { configuration.voters.incoming.contains($0) }
         // A majority of the remaining voters must be able to lead. A node that is waiting for its
         // snapshot cannot even vote.
-        let isAble = voters.count(where: hasLog) * 2 > voters.count
+        let isAble = voters.count(where: mayVote) * 2 > voters.count
         if !isAble, (leaving + demoted).contains(where: configuration.voters.incoming.contains) {
             return changes.isEmpty ? .wait : .change(ConfigurationChange(changes))
         }

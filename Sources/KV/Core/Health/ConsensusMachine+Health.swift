@@ -14,6 +14,12 @@ extension ConsensusMachine {
         if turn % MachineHealth.reportStride == 0 { peers.nodes.forEach(sendHealth) }
     }
 
+    /// A group without a leader gets one in this many ticks. An election takes up to four syncs,
+    /// and must not time out before them.
+    var electionStride: Int {
+        1 + min(Int(health.quorumSyncTime * 4 / (options.tick * options.electionTicks)), 16)
+    }
+
     /// Call it when a link opens too. A peer that has forgotten then learns so before it can vote.
     package func sendHealth(to node: NodeID) {
         guard health.isEnabled else { return }

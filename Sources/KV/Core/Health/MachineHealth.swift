@@ -27,6 +27,8 @@ package final class MachineHealth {
     /// A peer that has seen more of this node's log than the node found at its start.
     package private(set) var outdatedBy: NodeID?
     private(set) var isDiskLate = false
+    /// The sync time that a majority of the running nodes achieves.
+    private(set) var quorumSyncTime = Duration.zero
     /// Whether the cluster version allows reports.
     private(set) var isEnabled: Bool
     private var disk = DiskWatch()
@@ -71,6 +73,8 @@ package final class MachineHealth {
         witness.record(report.ownLog, of: node)
     }
 
+    func hasLateDisk(_ node: NodeID) -> Bool { syncTimes[node] ?? .zero >= Self.lateSyncTime }
+
     /// Call once per heartbeat. `stall` is the time since the busy disk last completed a write.
     func review(
         sample: Duration?, stall: Duration, isHung: Bool, running: [NodeID], at time: Duration
@@ -78,6 +82,7 @@ package final class MachineHealth {
         let times = running.compactMap { syncTimes[$0] }.sorted()
         let others = times.isEmpty ? nil : times[times.count / 2]
         disk.review(sample: sample, others: others, at: time)
+        quorumSyncTime = (times + [disk.syncTime]).sorted()[(times.count + 1) / 2]
         isDiskLate = max(disk.syncTime, sample ?? .zero, stall) >= Self.lateSyncTime
         (status.isDiskSlow, status.isDiskHung) = (disk.isSlow, isHung)
         (status.syncTime, status.peerSyncTime) = (disk.syncTime, others ?? .zero)

@@ -24,6 +24,7 @@ package final class NodeMemory: Sendable {
     /// whether that proves that the clock was set.
     package let uncounted: (milliseconds: Int64, isJump: Bool)
     private let path: String
+    private let outdatedReports = AtomicCells(count: 1)
     private let latest = Guarded<Contents?>(nil)
     private let writer = BlockingPool(threadCount: 1, queueLimit: 2)
 
@@ -57,6 +58,9 @@ package final class NodeMemory: Sendable {
             if writer.submit({ [path] in Self.write(contents, to: path) }) { latest = contents }
         }
     }
+
+    /// Returns whether this is the first report that the directory is an old copy.
+    func recordOutdated() -> Bool { outdatedReports.add(0, 1) == 0 }
 
     func stop() {
         writer.stop()

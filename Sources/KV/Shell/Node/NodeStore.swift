@@ -43,14 +43,13 @@ package struct NodeStoreOptions: Sendable {
 /// through `CompletionQueue`. A failed write exits the process, because nothing more may be
 /// acknowledged.
 package final class NodeStore: RangeSource, Sendable {
-    package let directory: DataDirectory
+    package var directory: DataDirectory { options.directory }
     /// The ranges in the state store when it was opened.
     package let states: [AppliedState]
     /// The contents of the log beyond those states.
     package let recovery: LogRecovery
     package let log: LogWriter
     package let memory: NodeMemory
-    private let retirements = AtomicCells(count: 1)
     private let state: RocksStateStore
     private let reader: StateReader
     /// A single thread that writes checkpoints one at a time and also frees them.
@@ -96,7 +95,7 @@ package final class NodeStore: RangeSource, Sendable {
     ) throws(StoreError) {
         self.options = options
         workerCount = loops - 1
-        directory = options.directory
+        let directory = options.directory
         repair = StateRepair(directory, restart: options.restart)
         (state, discardedDamage) = try repair.open(options.rocks)
         keepsDamagedFiles = repair.keepsDamagedFiles
@@ -182,7 +181,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// Ends the node for good, because `peer` has seen a later state of it. Any thread may call
     /// this.
     package func retire(outdatedBy peer: NodeID) {
-        guard retirements.add(0, 1) == 0 else { return }
+        guard memory.recordOutdated() else { return }
         options.retire(directory.markOutdated(by: peer))
     }
 

@@ -67,8 +67,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// A loop does not report that it has handled mail, so a sender with paused publishers polls.
     private static let mailPollInterval = Duration.microseconds(200)
     var selfMailBytes: Int { selfMail.allocatedBytes + selfMailInProgress.allocatedBytes }
-    private var deadlineTimer = TimerID.none
-    private var armedDeadline = Instant.distantFuture
+    private var armed = (timer: TimerID.none, deadline: Instant.distantFuture)
     private var hasDrained = false
     /// A stopping node waits until this instant for other nodes to take over as leaders.
     private var leadershipTransferDeadline = Instant.zero
@@ -338,8 +337,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
             links?.fired()
             return
         }
-        deadlineTimer = .none
-        armedDeadline = .distantFuture
+        armed.timer = .none
+        armed.deadline = .distantFuture
     }
 
     func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerIndex) {
@@ -501,13 +500,13 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// Arms the single loop timer that covers all of the worker's deadlines.
     private func armDeadline(_ worker: Worker) {
         let deadline = worker.nextDeadline
-        guard deadline < armedDeadline || deadlineTimer == .none else { return }
-        if deadlineTimer != .none { loop.cancel(deadlineTimer) }
-        deadlineTimer = .none
-        armedDeadline = .distantFuture
+        guard deadline < armed.deadline || armed.timer == .none else { return }
+        if armed.timer != .none { loop.cancel(armed.timer) }
+        armed.timer = .none
+        armed.deadline = .distantFuture
         guard deadline < .distantFuture else { return }
-        deadlineTimer = loop.schedule(at: deadline, token: 0)
-        armedDeadline = deadline
+        armed.timer = loop.schedule(at: deadline, token: 0)
+        armed.deadline = deadline
     }
 
     private func deliverEvents() {

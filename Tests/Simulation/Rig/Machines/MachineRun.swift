@@ -77,6 +77,18 @@ package final class MachineRun {
         let slow = rig.rigWorkers[rig.workers(of: nodes[0])]
         expect(!slow.contains { $0.worker.host.leadsForOthers }, "the slow node leads ranges")
         expect(fenced.isEmpty, "\(fenced) were declared dead")
+        if random.chance(percent: 50) {
+            // Now elections need the slow disk.
+            rig.disks[nodes[0]].syncTime = .seconds(1)
+            run(for: 5)
+            rig.kill(nodes[2], losesPower: false)
+            run(for: 5)
+            let survivors = rig.rigWorkers[rig.workers(of: nodes[1])]
+            expect(
+                run(for: 40) { survivors.allSatisfy { $0.worker.leaderless.isEmpty } },
+                "ranges have no leader")
+            rig.revive(nodes[2])
+        }
         // Its state is ahead of its log now.
         rig.kill(nodes[0], losesPower: true)
         rig.disks[nodes[0]].syncTime = .zero
@@ -103,7 +115,7 @@ package final class MachineRun {
         rig.revive(nodes[0])
         run(for: 15)
         // A block keeps its time of arrival, so the link cannot widen while one is on its way.
-        let hasDrained = run(for: 120) { rig.thinLink?.isIdle(at: rig.now) == true }
+        let hasDrained = run(for: 30) { rig.thinLink?.isIdle(at: rig.now) == true }
         expect(hasDrained, "the catch-up does not end")
         expect(fenced.isEmpty, "\(fenced) were declared dead during the catch-up")
         rig.thinLink = nil

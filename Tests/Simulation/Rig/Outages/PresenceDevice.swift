@@ -28,6 +28,10 @@ final class PresenceDevice {
     /// The QoS of the last message before the device loses its connection.
     private let lastQoS: QoS
     private var connection = 0
+    /// The confirmed connection, and its node's restarts at that time.
+    private var accepted: (link: Rig.Link, restarts: Int)?
+    /// Connections that the device has left open for a takeover.
+    private var superseded: [(link: Rig.Link, restarts: Int, will: String)] = []
     private var isConfirmed = false
     private var announcement = ""
     private var due = Instant.zero
@@ -68,14 +72,21 @@ final class PresenceDevice {
     }
 
     func act(_ random: inout SeededRandom) {
+        reviewSuperseded()
+        // A broker that closes a connection postpones the will. One that dies does not.
+        let isSentAway =
+            accepted.map { !rig.isOpen($0.link) && rig.isAlive($0.link, in: $0.restarts) } == true
         client.receive()
         if rig.now >= breaksAt {
             let isTakeover = !isSwitchedOff && random.chance(percent: 40)
             if !isTakeover { client.cut() }
-            recordEnd(&random)
+            if isTakeover, let accepted {
+                superseded.append((accepted.link, accepted.restarts, will))
+            }
+            recordEnd(isSentAway: isSentAway, &random)
             if isTakeover { connect(&random) }
         } else if client.link == nil {
-            if isConfirmed { recordEnd(&random) }
+            if isConfirmed { recordEnd(isSentAway: isSentAway, &random) }
             if !isSwitchedOff, rig.now >= due { connect(&random) }
         } else if !isConfirmed {
             if client.isConnected { confirm() }
@@ -86,11 +97,22 @@ final class PresenceDevice {
         }
     }
 
+    /// A node that cannot serve may close such a connection before the takeover reaches it.
+    private func reviewSuperseded() {
+        for (link, restarts, will) in superseded
+        where !rig.isOpen(link) && rig.isAlive(link, in: restarts) {
+            if !rig.rigWorkers[link.worker].worker.isReady {
+                requiredWills.removeAll { $0 == will }
+            }
+        }
+        superseded.removeAll { !rig.isOpen($0.link) || !rig.isAlive($0.link, in: $0.restarts) }
+    }
+
     private var will: String { "\(connection) offline" }
 
-    private func recordEnd(_ random: inout SeededRandom) {
-        if !changesID, !mayPostponeWill { requiredWills.append(will) }
-        (isConfirmed, breaksAt) = (false, .distantFuture)
+    private func recordEnd(isSentAway: Bool, _ random: inout SeededRandom) {
+        if !changesID, !mayPostponeWill, !isSentAway { requiredWills.append(will) }
+        (isConfirmed, breaksAt, accepted) = (false, .distantFuture, nil)
         let delayMax = random.chance(percent: 50) ? 10 : 2_000
         due = rig.now + .milliseconds((changesID ? 100 : 0) + random.below(delayMax))
     }
@@ -111,6 +133,7 @@ final class PresenceDevice {
 
     private func confirm() {
         isConfirmed = true
+        accepted = client.link.map { ($0, rig.restartCount(of: $0.worker)) }
         ranks[will] = (connection, .max)
         if client.connack?.sessionPresent == true {
             client.resumeSending()

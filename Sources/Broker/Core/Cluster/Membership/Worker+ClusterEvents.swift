@@ -26,7 +26,16 @@ extension Worker {
         let changes = cluster.membership.review(host.nodeRegistry.nodes) {
             directory[$0]?.announcedStop
         }
-        for change in changes { report(.cluster(change)) }
+        let ownAddress = host.nodeRegistry[address.node]?.address?.description
+        for change in changes {
+            // A restarted front node has a new ID, and has missed its predecessor's announcement.
+            if case .down(let member, .absent) = change, options.role == .front,
+                member.address == ownAddress
+            {
+                continue
+            }
+            report(.cluster(change))
+        }
         registerOwnName()
     }
 
