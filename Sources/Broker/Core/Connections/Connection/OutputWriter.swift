@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// Writes packets directly into the output buffers of a worker's connections.
 ///
@@ -185,7 +186,7 @@ struct OutputWriter: ~Copyable {
         }
     }
 
-    private func stopBacklogs(of tenant: TenantSlot) {
+    private mutating func stopBacklogs(of tenant: TenantSlot) {
         for index in 0..<cursors.count {
             let cursor = cursors[pointer: index].pointee
             guard let session = cursor.session, session.pointee.tenant == tenant,

@@ -51,7 +51,7 @@ package struct MemoryShares {
     package var budget: Int { min(limit / 5 * 2, max(high - limit / 10 - other, limit / 16)) }
 
     /// What one tenant may copy into outputs in one turn of a worker, before any verdict sees it.
-    var turnBytesMax: Int { limit == 0 ? .max : max((budget - buffered) / 4, 2 * Self.freeBytes) }
+    var turnBytesMax: Int { limit == 0 ? .max : max((budget - buffered) / 8, 2 * Self.freeBytes) }
 
     /// The pressure for the tenants that do not cause it.
     package var commonPressure: MemoryPressure {
