@@ -40,6 +40,13 @@ final class OrderWorkload {
             && subscribers.allSatisfy { $0.actor.isSettled }
     }
 
+    /// Whether every publisher is connected to a suspended node, so that nothing is published.
+    var isSuspended: Bool {
+        publishers.allSatisfy { steady, _ in
+            steady.client.link.map { rig.paused.contains($0.worker / rig.options.workers) } == true
+        }
+    }
+
     var isSettled: Bool { isConnected && publishers.allSatisfy { $0.steady.actor.isSettled } }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {

@@ -130,7 +130,7 @@ package final class OutageRun {
         case .shutdown: outage.stopped.forEach(shutDown)
         }
         run(for: outage.duration)
-        if service.mustServe { sink.checkProgress(&journal) }
+        if service.mustServe, !order.isSuspended { sink.checkProgress(&journal) }
         note("heal")
         service.recordHealing()
         (rig.severed, rig.paused) = ([], [])
