@@ -16,6 +16,14 @@ struct RangeClockTests {
         WallTime(milliseconds: start + passed)
     }
 
+    @Test("a restarted node keeps its time when it becomes leader", arguments: [false, true])
+    func restart(hasTicked: Bool) {
+        var clocks = PeerClocks(
+            NodeClock(Self.wall(900), at: Self.instant(0), confirmed: Self.wall(0)))
+        if hasTicked { clocks.tick(now: Self.instant(10), wallTime: Self.wall(910)) }
+        #expect(clocks.clusterLead(among: []) == 0)
+    }
+
     @Test("range time does not speed up for a clock that is ten minutes fast")
     func fast() {
         var clock = RangeClock()

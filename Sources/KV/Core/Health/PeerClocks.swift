@@ -4,7 +4,7 @@ import Base
 ///
 /// Owned by `MachineHealth`. One entry for each peer. A lead is the milliseconds by which a time is
 /// ahead of this node's steady time.
-struct PeerClocks {
+package struct PeerClocks {
     private struct Peer {
         var clusterLead: Int64?
         var certainLead: Int64?
@@ -19,29 +19,32 @@ struct PeerClocks {
 
     private let clock: NodeClock?
     private var peers: [NodeID: Peer] = [:]
-    /// This node's clocks at the last tick.
-    private var steadyTime = WallTime.zero
+    /// This node's clocks at the last tick. A sole voter can become leader before the first.
+    private var steadyTime: WallTime?
     private(set) var wallTime = WallTime.zero
 
-    init(_ clock: NodeClock?) { self.clock = clock }
+    package init(_ clock: NodeClock?) { self.clock = clock }
 
-    mutating func tick(now: Instant, wallTime: WallTime) {
+    package mutating func tick(now: Instant, wallTime: WallTime) {
         (steadyTime, self.wallTime) = (clock?.steadyTime(at: now) ?? wallTime, wallTime)
     }
 
-    var clusterTime: WallTime { steadyTime.shifted(byMilliseconds: clock?.clusterLead ?? 0) }
+    /// Zero before the first tick.
+    var clusterTime: WallTime {
+        steadyTime?.shifted(byMilliseconds: clock?.clusterLead ?? 0) ?? .zero
+    }
 
     var certainTime: WallTime {
         clock?.isSynchronized == true ? clusterTime : clock?.confirmedTime ?? .zero
     }
 
     mutating func record(clusterTime: WallTime, of node: NodeID) {
-        guard steadyTime != .zero, clusterTime != .zero else { return }
+        guard let steadyTime, clusterTime != .zero else { return }
         peers[node, default: Peer()].clusterLead = clusterTime.lead(over: steadyTime)
     }
 
     mutating func record(_ report: HealthReport, of node: NodeID) {
-        guard steadyTime != .zero else { return }
+        guard let steadyTime else { return }
         var peer = peers[node] ?? Peer()
         peer.certainLead = report.certainTime.lead(over: steadyTime)
         let lead = report.wallTime.lead(over: steadyTime)
@@ -59,9 +62,9 @@ struct PeerClocks {
     /// The lead of the cluster time, for a new leader among `voters`. A node that has not learned
     /// it takes the time that a majority has reached, or the slowest known one, unless a later time
     /// is certain.
-    func clusterLead(among voters: [NodeID]) -> Int64 {
+    package func clusterLead(among voters: [NodeID]) -> Int64 {
         var lead = clock?.clusterLead ?? 0
-        if clock?.isSynchronized != true {
+        if let steadyTime, clock?.isSynchronized != true {
             let leads = ([0] + voters.compactMap { peers[$0]?.clusterLead }).sorted(by: >)
             let certain = voters.compactMap { peers[$0]?.certainLead }
             lead = leads[min(voters.count / 2, leads.count - 1)]
@@ -77,7 +80,7 @@ struct PeerClocks {
         let outer = max(leads.count / 2 - 1, 0)
         let plausible = leads.isEmpty ? nil : leads[outer]...leads[leads.count - 1 - outer]
         clock?.plausibleWallLeads = leads.count > 1 ? plausible : nil
-        guard let plausible else { return 0 }
+        guard let plausible, let steadyTime else { return 0 }
         let own = wallTime.lead(over: steadyTime)
         let skew = own - min(max(own, plausible.lowerBound), plausible.upperBound)
         return skew.magnitude > Self.tolerance ? skew : 0
