@@ -86,4 +86,22 @@ struct PlanSharingTests {
         found.plan.release()
         #expect(!found.isHit)
     }
+
+    @Test("topics with receivers of their own share the members of a group")
+    func sharedMembers() throws {
+        let bench = LocalRouteBench(seed: 1)
+        for token in 1...200 as ClosedRange<UInt64> {
+            var member = route("a/#", transient(token))
+            member.group = RouteGroup(kind: .unordered, name: [0x67])
+            add(member, to: bench)
+        }
+        add(route("a/1", transient(1_000)), to: bench)
+        let first = try cachedPlan("a/1", bench)
+        let before = bench.cache.byteCount
+        let second = try cachedPlan("a/2", bench)
+        #expect(
+            first.members.count == 200 && first.members.baseAddress == second.members.baseAddress)
+        #expect(!first.hasSameReceivers(as: second))
+        #expect(bench.cache.byteCount - before < 1_000)
+    }
 }

@@ -260,8 +260,10 @@ struct RouteCacheTests {
         #expect(bench.lookup(tenant, topic)?.count == 1)
     }
 
-    @Test("overflowing the ring of wildcard patches causes a cache miss, never a wrong plan")
-    func ringOverflow() {
+    @Test(
+        "more wildcard patches than the ring holds drop only the plans that they match",
+        arguments: [false, true])
+    func ringOverflow(matches: Bool) {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
         let topic = Array("a/b".utf8)
@@ -270,15 +272,16 @@ struct RouteCacheTests {
         for number in 0..<300 {
             bench.change(
                 Route(
-                    tenant: tenant, filter: Array("a/+/\(number)".utf8),
+                    tenant: tenant,
+                    filter: Array((matches && number == 0 ? "+/b" : "a/+/\(number)").utf8),
                     receiver: .transient(
                         address: bench.own, epoch: LivenessEpoch(1), token: UInt64(number))),
                 isAddition: true)
         }
         settle(bench)
-        #expect(bench.lookup(tenant, topic) == nil)
+        #expect((bench.lookup(tenant, topic) == nil) == matches)
         settle(bench)
-        #expect(bench.lookup(tenant, topic)?.count == 0)
+        #expect(bench.lookup(tenant, topic)?.count == (matches ? 1 : 0))
     }
 
     @Test("a query completes and misses nothing, however many routes change between its pages")

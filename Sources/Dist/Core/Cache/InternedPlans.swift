@@ -4,14 +4,18 @@ import Base
 /// patched one by one then share a plan, which saves memory and a CPU cache miss per lookup.
 ///
 /// The table is direct-mapped by `RoutePlan.fingerprint` and holds a reference to each plan in it.
-/// A plan with shared groups is not interned, because it contains the groups' round-robin state.
-/// Owned by a route cache, and bounded by `slotCount` plans of `planBytesMax`.
+/// A second table does the same for `PlanGroups`. Owned by a route cache, and bounded by
+/// `slotCount` plans of `planBytesMax`, and by `groupBytesMax`.
 struct InternedPlans: ~Copyable {
     private static var slotCount: Int { 256 }
     private static var planBytesMax: Int { 1 << 10 }
+    private static var groupBytesMax: Int { 4 << 20 }
 
     private let hasher: TableHash
     private var slots: [RoutePlan?]
+    /// By fingerprint. It holds a reference to each block, and includes those of `slots`.
+    private var groups: [UInt32: PlanGroups] = [:]
+    private var groupBytes = 0
     /// The fingerprint of the last plan that could not be interned.
     private var serial: UInt32 = 0
 
@@ -20,11 +24,15 @@ struct InternedPlans: ~Copyable {
         slots = Array(repeating: nil, count: Self.slotCount)
     }
 
-    deinit { for plan in slots { plan?.release() } }
+    deinit {
+        for plan in slots { plan?.release() }
+        for block in groups.values { block.release() }
+    }
 
     /// Takes over the only reference to a new plan. Returns a reference to it or to an equal plan.
     mutating func intern(_ plan: RoutePlan) -> RoutePlan {
-        guard plan.groups.isEmpty, plan.byteCount <= Self.planBytesMax else {
+        plan.header.pointee.groups = plan.header.pointee.groups.map { intern($0) }
+        guard plan.ownByteCount <= Self.planBytesMax else {
             serial &+= 1
             plan.header.pointee.fingerprint = serial
             return plan
@@ -42,8 +50,33 @@ struct InternedPlans: ~Copyable {
         return plan
     }
 
+    private mutating func intern(_ block: PlanGroups) -> PlanGroups {
+        let hash = block.members.reduce(hasher.hash(block.strings)) {
+            let options = UInt64($1.subscriptionID) << 8 | UInt64($1.options)
+            return hasher.hash($0 ^ $1.token ^ $1.incarnation ^ options << 24)
+        }
+        let fingerprint = UInt32(truncatingIfNeeded: hash)
+        if let known = groups[fingerprint], known.hasSameContent(as: block) {
+            block.release()
+            known.retain()
+            return known
+        }
+        if groupBytes > Self.groupBytesMax { removeAll() }
+        block.header.pointee.fingerprint = fingerprint
+        block.retain()
+        groups.updateValue(block, forKey: fingerprint)?.release()
+        groupBytes += block.byteCount
+        return block
+    }
+
+    private mutating func removeAll() {
+        for slot in slots.indices { slots[slot].take()?.release() }
+        for block in groups.values { block.release() }
+        (groups, groupBytes) = ([:], 0)
+    }
+
     private func fingerprint(_ plan: RoutePlan) -> UInt32 {
-        var hash: UInt64 = 0
+        var hash = UInt64(plan.header.pointee.groups?.header.pointee.fingerprint ?? 0)
         for token in plan.ownTokens { hash = hasher.hash(hash ^ token) }
         for other in plan.addresses {
             let address = other.address.node.rawValue ^ UInt64(other.address.worker.rawValue)

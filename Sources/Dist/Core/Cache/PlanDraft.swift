@@ -213,7 +213,7 @@ extension PlanDraft {
         }
     }
 
-    /// Lays out the plan as one memory block. The caller owns its single reference.
+    /// Lays out the plan. The caller owns its single reference.
     func plan(own: WorkerAddress) -> RoutePlan {
         var strings = ByteWriter(capacity: 256)
         let ownTokens = transients.filter { $0.address == own }.map(\.token)
@@ -221,7 +221,8 @@ extension PlanDraft {
         let addresses = Self.addresses(others)
         let stored = storedGroupedBySession.map { $0.planStored(&strings) }
         var members: [PlanMember] = []
-        let groups = groups.map { $0.planGroup(own, &members, &strings) }
+        var groupStrings = ByteWriter(capacity: 0)
+        let groups = groups.map { $0.planGroup(own, &members, &groupStrings) }
 
         var header = RoutePlan.Header()
         var end = RoutePlan.headerBytes + ownTokens.count * 8
@@ -236,9 +237,10 @@ extension PlanDraft {
         header.otherCount = UInt32(others.count)
         header.storedOffset = take(stored)
         header.storedCount = UInt32(stored.count)
-        header.groupsOffset = take(groups)
+        if !groups.isEmpty {
+            header.groups = PlanGroups(groups, members, strings: groupStrings.bytes)
+        }
         header.groupCount = UInt32(groups.count)
-        header.membersOffset = take(members)
         header.memberCount = UInt32(members.count)
         header.stringsOffset = UInt32(end)
         header.byteCount = UInt32(end + strings.count)
@@ -253,8 +255,6 @@ extension PlanDraft {
         lay(addresses, header.addressesOffset)
         lay(others.map(\.token), header.othersOffset)
         lay(stored, header.storedOffset)
-        lay(groups, header.groupsOffset)
-        lay(members, header.membersOffset)
         copy(strings.bytes, to: base + Int(header.stringsOffset))
         return RoutePlan(base: base)
     }
@@ -308,7 +308,8 @@ extension PlanDraft.Stored {
         let plan = planStored(&strings)
         return PlanMember(
             address: WorkerAddress(node: NodeID(0), worker: WorkerIndex(0)), token: 0,
-            incarnation: incarnation, clientID: plan.clientID, subscriptionID: subscriptionID,
+            incarnation: incarnation, clientID: PlanGroups.Text(range: plan.clientID),
+            subscriptionID: subscriptionID,
             options: options, isStored: true)
     }
 }
@@ -337,7 +338,7 @@ extension PlanDraft.Group {
             members.append(
                 PlanMember(
                     address: transient.address, token: transient.token, incarnation: 0,
-                    clientID: .empty, subscriptionID: 0, options: 0, isStored: false))
+                    clientID: PlanGroups.Text(), subscriptionID: 0, options: 0, isStored: false))
         }
         for session in stored { members.append(session.planMember(&strings)) }
         let name = ByteRange(offset: strings.count, count: group.name.count)
@@ -345,7 +346,8 @@ extension PlanDraft.Group {
         let filterRange = ByteRange(offset: strings.count, count: filter.count)
         strings.append(filter)
         return PlanGroup(
-            name: name, filter: filterRange, firstMember: UInt32(first),
+            name: PlanGroups.Text(range: name), filter: PlanGroups.Text(range: filterRange),
+            firstMember: UInt32(first),
             memberCount: UInt32(members.count - first), ownCount: UInt32(here.count),
             nodeCount: UInt32(here.count + near.count),
             transientCount: UInt32(transients.count), turn: turn, kind: group.kind)

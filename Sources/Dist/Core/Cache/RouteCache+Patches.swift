@@ -143,6 +143,11 @@ extension RouteCache {
             let patch = CachedPatch(
                 range: range, number: number, tenant: tenant, item: body.array(bytes))
             wildcardSequence += 1
+            if resolvesLocally || index.count == 0 {
+                history.forget(through: wildcardSequence)
+            } else {
+                history.record(item.filter, tenant: tenant, number: wildcardSequence)
+            }
             let position = Int(wildcardSequence % Self.ringSize)
             if ring.count <= position {
                 // The ring fills from index 1, because sequence numbers start at 1.
@@ -173,7 +178,7 @@ extension RouteCache {
     /// applies those that match its topic. Returns false if the entry must be dropped instead.
     mutating func catchUp(_ entry: UInt32) -> Bool {
         let since = checked(entry)
-        if since == wildcardSequence { return true }
+        if since == wildcardSequence || skipByHistory(entry) { return true }
         guard wildcardSequence - since <= Self.ringSize else { return false }
         let matching = patches(since: since, tenant: tenant(entry), topic: topic(entry))
         setChecked(entry)
@@ -199,10 +204,19 @@ extension RouteCache {
     /// Otherwise returns false and changes nothing.
     @usableFromInline
     mutating func skipUnrelatedPatches(_ entry: UInt32) -> Bool {
+        if skipByHistory(entry) { return true }
         let since = checked(entry)
         guard wildcardSequence - since <= Self.ringSize, !isCheaperToResolve(entry),
             patches(since: since, tenant: tenant(entry), topic: topic(entry)).isEmpty
         else { return false }
+        setChecked(entry)
+        return true
+    }
+
+    private func skipByHistory(_ entry: UInt32) -> Bool {
+        guard !history.mayAffect(topic(entry), tenant: tenant(entry), since: checked(entry)) else {
+            return false
+        }
         setChecked(entry)
         return true
     }

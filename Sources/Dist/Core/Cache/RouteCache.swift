@@ -28,6 +28,8 @@ package struct RouteCacheLimits: Sendable {
     /// After this many restarts, a query requests each part as a single page, so that no route
     /// change can occur between pages.
     package var queryRestartsMax = 8
+    /// The number of changed wildcard filters that are certainly remembered.
+    package var changedFiltersMax = 98_304
 
     package init() {}
 }
@@ -87,7 +89,7 @@ package struct RouteCache: ~Copyable {
     }
 
     /// The number of wildcard patches that are kept for catching up. A topic that has missed more
-    /// is queried again.
+    /// is queried again, unless `history` shows that none of them matches it.
     static var ringSize: UInt64 { 256 }
 
     /// Comparing a topic with more wildcard patches than this costs more than resolving it locally.
@@ -106,6 +108,7 @@ package struct RouteCache: ~Copyable {
     @usableFromInline
     package private(set) var changes: UInt64 = 0
     var ring: [CachedPatch] = []
+    var history: WildcardHistory
     /// The position of the CLOCK hand in `index`.
     var hand = 0
     /// Bytes of all plans that the cache keeps, each counted once.
@@ -144,6 +147,7 @@ package struct RouteCache: ~Copyable {
         shared = SharedPlans(hasher: hasher)
         admission = AdmissionFilter(hasher: hasher)
         interned = InternedPlans(hasher: hasher)
+        history = WildcardHistory(hasher: hasher, filtersMax: limits.changedFiltersMax)
     }
 
     deinit {
@@ -157,6 +161,7 @@ package struct RouteCache: ~Copyable {
     package var count: Int { index.count }
     package var byteCount: Int {
         arena.liveBytes + index.byteCount + planBytes + shared.byteCount + admission.byteCount
+            + history.byteCount
     }
 
     // MARK: Lookup
@@ -324,13 +329,11 @@ package struct RouteCache: ~Copyable {
     /// Records that the cache holds one more reference to a plan. The plan's bytes are counted only
     /// once.
     mutating func keep(_ plan: RoutePlan) {
-        if plan.header.pointee.cacheReferences == 0 { planBytes += plan.byteCount }
-        plan.header.pointee.cacheReferences += 1
+        planBytes += plan.enterCache()
     }
 
     mutating func releaseCached(_ plan: RoutePlan) {
-        plan.header.pointee.cacheReferences -= 1
-        if plan.header.pointee.cacheReferences == 0 { planBytes -= plan.byteCount }
+        planBytes -= plan.leaveCache()
         plan.release()
     }
 
@@ -354,7 +357,7 @@ package struct RouteCache: ~Copyable {
         metrics.clears += 1
         guard index.count <= Self.droppedAtOnceMax else {
             wildcardSequence += Self.ringSize + 1
-            return
+            return history.forget(through: wildcardSequence)
         }
         var ready: [UInt32] = []
         for position in 0..<index.slotCount {

@@ -6,8 +6,7 @@ extension RoutePlan {
     @inlinable
     package var fingerprint: UInt32 { header.pointee.fingerprint }
 
-    /// Whether a message can be delivered by either plan with the same result. A plan with shared
-    /// groups is interchangeable only with itself.
+    /// Whether a message can be delivered by either plan with the same result.
     @inlinable @inline(__always)
     package func hasSameReceivers(as other: RoutePlan) -> Bool {
         base == other.base || fingerprint == other.fingerprint && hasSameContent(as: other)
@@ -16,7 +15,7 @@ extension RoutePlan {
     /// Compares field by field, because the padding of the elements is not initialized.
     @usableFromInline
     func hasSameContent(as other: RoutePlan) -> Bool {
-        groups.isEmpty && other.groups.isEmpty
+        header.pointee.groups?.header == other.header.pointee.groups?.header
             && ownTokens.elementsEqual(other.ownTokens)
             && otherTokens.elementsEqual(other.otherTokens)
             && addresses.elementsEqual(other.addresses) {

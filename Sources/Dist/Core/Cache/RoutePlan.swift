@@ -4,9 +4,9 @@ import Base
 /// plan.
 ///
 /// ```
-///   block:  header | own tokens | places | other tokens | stored | groups | members | strings
+///   block:  header | own tokens | places | other tokens | stored | strings
 /// ```
-/// A plan is one block of raw memory. It is immutable except for the groups' round-robin state. Its
+/// A plan is one immutable block of raw memory, which holds a reference to its `PlanGroups`. Its
 /// reference count is not atomic, because a plan never leaves its worker. Code that keeps a plan
 /// after the call that returned it, such as an incremental fan-out, must retain and release it.
 @usableFromInline
@@ -14,6 +14,7 @@ package struct RoutePlan {
     /// The sizes of the plan's sections, in elements.
     @usableFromInline
     struct Header {
+        @usableFromInline var groups: PlanGroups?
         @usableFromInline var references: Int32 = 1
         /// How many of the references belong to the route cache, which counts the plan's bytes only
         /// once.
@@ -28,8 +29,6 @@ package struct RoutePlan {
         @usableFromInline var addressesOffset: UInt32 = 0
         @usableFromInline var othersOffset: UInt32 = 0
         @usableFromInline var storedOffset: UInt32 = 0
-        @usableFromInline var groupsOffset: UInt32 = 0
-        @usableFromInline var membersOffset: UInt32 = 0
         @usableFromInline var stringsOffset: UInt32 = 0
         /// Set by `InternedPlans`.
         @usableFromInline var fingerprint: UInt32 = 0
@@ -82,16 +81,23 @@ package struct RoutePlan {
     @inlinable
     package var groups: UnsafeMutableBufferPointer<PlanGroup> {
         UnsafeMutableBufferPointer(
-            mutating: part(
-                header.pointee.groupsOffset, header.pointee.groupCount, as: PlanGroup.self))
+            start: header.pointee.groups?.firstGroup, count: Int(header.pointee.groupCount))
     }
 
     @inlinable
     package var members: UnsafeBufferPointer<PlanMember> {
-        part(header.pointee.membersOffset, header.pointee.memberCount, as: PlanMember.self)
+        UnsafeBufferPointer(
+            start: header.pointee.groups?.firstMember, count: Int(header.pointee.memberCount))
     }
 
-    /// A string of the plan: a client id, a group's name or filter.
+    /// A group's name or filter, or the client ID of a member.
+    package func string(_ text: PlanGroups.Text) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(
+            start: header.pointee.groups?.firstString.advanced(by: Int(text.range.offset)),
+            count: Int(text.range.count))
+    }
+
+    /// The client ID of a persistent session.
     @inlinable
     package func string(_ range: ByteRange) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(
@@ -126,7 +132,27 @@ package struct RoutePlan {
             && group.ownCount == group.memberCount
     }
 
-    package var byteCount: Int { Int(header.pointee.byteCount) }
+    /// The size with and without the groups.
+    package var byteCount: Int { ownByteCount + (header.pointee.groups?.byteCount ?? 0) }
+    var ownByteCount: Int { Int(header.pointee.byteCount) }
+
+    /// Counts a reference of the cache, and returns the bytes that the cache did not hold before.
+    func enterCache() -> Int {
+        header.pointee.cacheReferences += 1
+        guard header.pointee.cacheReferences == 1 else { return 0 }
+        let groups = header.pointee.groups?.header
+        groups?.pointee.cacheReferences += 1
+        return groups?.pointee.cacheReferences == 1 ? byteCount : ownByteCount
+    }
+
+    /// Undoes `enterCache`, and returns the bytes that the cache no longer holds.
+    func leaveCache() -> Int {
+        header.pointee.cacheReferences -= 1
+        guard header.pointee.cacheReferences == 0 else { return 0 }
+        let groups = header.pointee.groups?.header
+        groups?.pointee.cacheReferences -= 1
+        return groups?.pointee.cacheReferences == 0 ? byteCount : ownByteCount
+    }
 
     @inlinable
     package func retain() { header.pointee.references &+= 1 }
@@ -134,7 +160,13 @@ package struct RoutePlan {
     @inlinable
     package func release() {
         header.pointee.references &-= 1
-        if header.pointee.references == 0 { base.deallocate() }
+        if header.pointee.references == 0 { deallocate() }
+    }
+
+    @usableFromInline
+    func deallocate() {
+        header.pointee.groups?.release()
+        base.deallocate()
     }
 
     /// Returns the member of an ordered group that gets this publisher's messages. It is the member
@@ -187,40 +219,4 @@ package struct PlanStored {
     package var subscriptionID: UInt32
     /// The options byte of SUBSCRIBE.
     package var options: UInt8
-}
-
-/// A shared subscription whose filter matches. It refers to a span of `RoutePlan.members`.
-@usableFromInline
-package struct PlanGroup {
-    package var name: ByteRange
-    package var filter: ByteRange
-    @usableFromInline package var firstMember: UInt32
-    @usableFromInline package var memberCount: UInt32
-    /// Members are ordered as follows: those on this worker, those on this node, other transient
-    /// members, then persistent members. Each count includes the preceding categories.
-    package var ownCount: UInt32
-    package var nodeCount: UInt32
-    package var transientCount: UInt32
-    package var turn: GroupTurn
-    package var kind: GroupKind
-
-    @inlinable
-    package var memberRange: Range<Int> {
-        Int(firstMember)..<Int(firstMember) &+ Int(memberCount)
-    }
-}
-
-/// A member of a shared subscription.
-@usableFromInline
-package struct PlanMember {
-    /// Set for a transient member only.
-    package var address: WorkerAddress
-    /// Set for a transient member only.
-    package var token: UInt64
-    /// Set for a persistent member only, like `clientID`, `subscriptionID` and `options`.
-    package var incarnation: UInt64
-    package var clientID: ByteRange
-    package var subscriptionID: UInt32
-    package var options: UInt8
-    package var isStored: Bool
 }
