@@ -1,6 +1,7 @@
 import Base
 
-/// The log entry that a leader collects in one turn, or until its `RoundPacer` starts a round.
+/// The log entry that a leader collects in one turn, or while a `RoundPacer` or its `EntryWindow`
+/// delays it.
 ///
 /// Owned by a `RangeReplica`. It must be sent as soon as it `isFull`.
 struct EntryDraft: ~Copyable {
@@ -10,16 +11,25 @@ struct EntryDraft: ~Copyable {
     private var tail = UnsafeRawBufferPointer(start: nil, count: 0)
     private let classifier: (any TransientCommands)?
     private var hasDurableItem = false
+    private var hasOnlyCommands = true
+    private(set) var window = EntryWindow()
 
     init(_ machine: any RangeMachine) { classifier = machine as? any TransientCommands }
 
     var isEmpty: Bool { bytes.isEmpty }
     var isFull: Bool { bytes.count + tail.count >= RangeLimits.entryBytesMax }
 
+    /// Whether the entry should wait for earlier ones. Only commands wait, because their proposers
+    /// repeat them if the draft is lost.
+    mutating func waits(applied: UInt64, now: Instant) -> Bool {
+        !isEmpty && window.delays(bytes: bytes.count, applied: applied, now: now) && hasOnlyCommands
+    }
+
     /// `isLocal` tells whether only this node has seen the item and the range.
     mutating func append(
         _ item: HostItem, _ payload: UnsafeRawBufferPointer, isLocal: @autoclosure () -> Bool
     ) {
+        if item.kind != .commands { hasOnlyCommands = false }
         hasDurableItem =
             hasDurableItem || classifier == nil || item.kind != .commands || !isLocal()
             || !isTransient(RawSpan(_unsafeBytes: payload))
@@ -68,7 +78,8 @@ struct EntryDraft: ~Copyable {
             writer.append(tail)
         }
         self.tail = UnsafeRawBufferPointer(start: nil, count: 0)
-        hasDurableItem = false
+        (hasDurableItem, hasOnlyCommands) = (false, true)
+        window.endWait()
         if bytes.count > RangeLimits.keptBytesMax {
             bytes = ByteWriter(capacity: 0)
         } else {

@@ -42,7 +42,7 @@ extension RangeHost {
         guard leasesDue <= now else { return }
         leasesDue = .distantFuture
         for replica in replicas {
-            let startsAt = replica.queries.pacer.startsAt
+            let startsAt = min(replica.queries.pacer.startsAt, replica.draft.window.deadline)
             if startsAt <= now { activate(replica) } else { leasesDue = min(leasesDue, startsAt) }
         }
         for replica in replicas where replica.ownerResync != nil {

@@ -62,6 +62,14 @@ extension RangeHost {
         if isAlone || replica.draft.isFull { propose(replica) }
     }
 
+    /// Proposes the collected entry unless it can grow meanwhile. `dist` has its `RoundPacer`.
+    func proposeWithinWindow(_ replica: RangeReplica) {
+        guard isClustered, replica.isLeading, replica.descriptor.id.store != .dist,
+            replica.draft.waits(applied: replica.logIndex, now: now)
+        else { return propose(replica) }
+        leasesDue = min(leasesDue, replica.draft.window.deadline)
+    }
+
     /// Sends the collected entry to consensus.
     func propose(_ replica: RangeReplica) {
         guard !replica.draft.isEmpty, let consensus else { return }

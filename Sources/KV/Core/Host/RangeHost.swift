@@ -295,10 +295,10 @@ package final class RangeHost {
                 if replica.descriptor.id.store == .dist {
                     requestRead(replica)
                 } else {
-                    propose(replica)
+                    proposeWithinWindow(replica)
                 }
             } else {
-                propose(replica)
+                proposeWithinWindow(replica)
                 requestRead(replica)
             }
             if isHeldUp { splits.isAwaited = true }
