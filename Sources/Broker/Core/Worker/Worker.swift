@@ -250,7 +250,6 @@ package final class Worker {
         if storageReads.hasWaiters { resumeStorageReads() }
         let isReplaying = replays.hasWaitingForTurn && advanceReplays()
         flushAcknowledgements()
-        if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         sendDeliveryDone()
         if !sinkPushes.isEmpty { sinkPushes.flush(to: port) }
         if events.hasOverflows { reportOverflows() }

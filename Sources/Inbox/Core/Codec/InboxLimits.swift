@@ -127,6 +127,8 @@ package enum InboxLimits {
     package static let groupLeasesPerMember = 1024
     /// A member that holds this many bytes of unacknowledged messages gets no further leases.
     package static let groupLeaseBytesPerMember = 1 << 20
+    /// The number of members whose loads are compared for one message.
+    static let groupChoices = 16
     /// A member that has refused this many of the queued messages gets no further leases.
     package static let groupRefusalsPerMember = 8_192
     /// The number of messages that wait for an offline member because no online one may read them.

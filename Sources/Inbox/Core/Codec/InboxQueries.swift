@@ -32,10 +32,13 @@ package enum InboxQuery: Equatable, Sendable {
     case pendingSources
     /// Like `peek`, but returns whole messages. From `ClusterVersion.budgets` on.
     case records(SessionName, from: UInt64, limit: UInt32)
+    /// Returns the command's result if it would change nothing, and an empty `SubscriptionResult`
+    /// otherwise. From `ClusterVersion.budgets` on.
+    case resubscribe(SubscribeCommand)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
-        case groups, peek, keyedPublish, pendingWills, pendingSources, records
+        case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
     }
 
     /// The encoded query.
@@ -68,6 +71,9 @@ package enum InboxQuery: Equatable, Sendable {
             writer.append(lengthPrefixed16: tenant)
             writer.append(bigEndian: bucket)
         case .pendingSources: writer.append(Kind.pendingSources.rawValue)
+        case .resubscribe(let command):
+            writer.append(Kind.resubscribe.rawValue)
+            command.encode(into: &writer)
         case .show(let session):
             writer.append(Kind.show.rawValue)
             session.encode(into: &writer)
@@ -103,6 +109,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
             case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())
             case .pendingSources: .pendingSources
+            case .resubscribe: .resubscribe(SubscribeCommand(&fields))
             case .records: .records(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())

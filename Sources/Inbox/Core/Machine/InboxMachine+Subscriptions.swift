@@ -61,6 +61,27 @@ extension InboxMachine {
         finishSubscriptions(index, result, output)
     }
 
+    /// Handles `InboxQuery.resubscribe`. A subscription without an intent has its route.
+    func resubscribe(_ command: SubscribeCommand, _ ticket: QueryTicket, _ output: MachineOutput) {
+        let index = find(command.session)
+        var result = SubscriptionResult(incarnation: 0, items: [])
+        func isKnown(_ subscription: StoredSubscription) -> Bool {
+            sessions[index].pointee.bytes.subscription(subscription.filter) == subscription
+                && !sessions[index].pointee.hasIntent(subscription.filter)
+        }
+        if index >= 0, sessions[index].pointee.kind == .stored,
+            sessions[index].pointee.ownerEpoch == command.ownerEpoch.rawValue,
+            command.subscriptions.allSatisfy(isKnown)
+        {
+            result.incarnation = sessions[index].pointee.incarnation
+            result.items = command.subscriptions.map { _ in .init(outcome: .replaced, intent: 0) }
+        }
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            result.encode(into: &writer)
+        }
+    }
+
     func unsubscribe(
         _ command: UnsubscribeCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {

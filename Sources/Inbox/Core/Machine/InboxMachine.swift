@@ -187,6 +187,7 @@ package final class InboxMachine: RangeMachine {
             case .keyedPublish(let publisher, let key):
                 keyedPublish(publisher, key: key, ticket, output)
             case .pendingSources: pendingSources(ticket, output)
+            case .resubscribe(let command): resubscribe(command, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
                 subscriptions(session, skip: Int(skip), ticket, output)

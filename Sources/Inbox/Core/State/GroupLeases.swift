@@ -69,6 +69,7 @@ final class GroupLeases {
     private var turn = 0
     /// The position after the member that got the latest lease.
     private var leaseTurn = 0
+    var runs = LeaseRuns()
     /// An ordered group fills one member after the other, to keep a publisher's messages together.
     private let isOrdered: Bool
     /// Whether any online member has less than full access.
@@ -123,6 +124,7 @@ final class GroupLeases {
     func lease(_ entry: SessionQueue.Entry, to member: Int) {
         let byteCount = Int(entry.byteCount)
         holders[entry.sequence] = (members[member].name, byteCount)
+        runs.recordLease(isSameMember: leaseTurn == member + 1, members: members.count)
         leaseTurn = member + 1
         change(member) {
             $0.held.append(entry.sequence)
@@ -141,6 +143,7 @@ final class GroupLeases {
 
     /// Ends the lease of an entry that was acknowledged or no longer exists, and its refusals.
     func forget(_ sequence: UInt64) {
+        if holders[sequence] != nil { runs.recordFinished() }
         end(sequence)
         if !discarded.isEmpty { discarded.remove(sequence) }
         guard isRestricted else { return }
@@ -311,20 +314,23 @@ final class GroupLeases {
         return .skip
     }
 
-    /// The index of the eligible member with room that holds the fewest messages. Members that hold
-    /// equally many take turns. Free credit would be no measure, because the credit of a member
-    /// grows with the messages that it gets.
+    /// The index of the member that holds the fewest messages, among the next few eligible ones
+    /// with room. Members that hold equally many take turns. Free credit would be no measure,
+    /// because the credit of a member grows with the messages that it gets.
     private func best(where isEligible: (Int) -> Bool) -> Int? {
-        if isOrdered { return members.indices.first { members[$0].room > 0 && isEligible($0) } }
+        func accepts(_ at: Int) -> Bool { members[at].room > 0 && isEligible(at) }
+        if isOrdered { return members.indices.first(where: accepts) }
+        if runs.left > 0, leaseTurn <= members.count, accepts(leaseTurn - 1) {
+            return leaseTurn - 1
+        }
         var best: Int?
-        var fewest = Int.max
+        var (fewest, choicesLeft) = (Int.max, min(withRoom, InboxLimits.groupChoices))
         for step in members.indices {
             let at = (leaseTurn + step) % members.count
-            guard members[at].room > 0, members[at].held.count < fewest, isEligible(at) else {
-                continue
-            }
-            (best, fewest) = (at, members[at].held.count)
-            if fewest == 0 { break }
+            guard accepts(at) else { continue }
+            if members[at].held.count < fewest { (best, fewest) = (at, members[at].held.count) }
+            choicesLeft -= 1
+            if fewest == 0 || choicesLeft == 0 { break }
         }
         return best
     }

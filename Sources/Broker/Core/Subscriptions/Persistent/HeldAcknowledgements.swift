@@ -2,7 +2,8 @@ import Base
 import Inbox
 import KV
 
-/// The persistent sessions whose PUBACKs wait to share a log write with other commands.
+/// The persistent sessions whose PUBACKs wait to share a log write with other commands. A session
+/// is held separately for its own queue and for that of each shared group.
 ///
 /// ```
 ///   first PUBACK        `gatherTime`                                      `holdTimeMax`
@@ -27,9 +28,14 @@ struct HeldAcknowledgements {
     /// queue does not overflow because of them.
     static var queueShareDivisor: Int { 256 }
 
+    enum Reader {
+        case session(SessionRef)
+        case member(GroupMembership)
+    }
+
     private struct Group {
         let since: Instant
-        var sessions: [SessionRef] = []
+        var sessions: [Reader] = []
     }
 
     /// By the number of the inbox range.
@@ -50,8 +56,8 @@ struct HeldAcknowledgements {
 
     /// Holds a session. Returns the range's sessions, including this one, if they are now too many.
     mutating func add(
-        _ session: SessionRef, in range: RangeID, _ timers: inout TimerWheel, now: Instant
-    ) -> [SessionRef] {
+        _ session: Reader, in range: RangeID, _ timers: inout TimerWheel, now: Instant
+    ) -> [Reader] {
         if !isTimerSet { setTimer(at: now + Self.holdTimeMax, &timers) }
         groups[range.number, default: Group(since: now)].sessions.append(session)
         guard groups[range.number]?.sessions.count == Self.sessionsPerRangeMax else { return [] }
@@ -59,7 +65,7 @@ struct HeldAcknowledgements {
     }
 
     /// Returns the sessions that go with the commands that are about to be sent to a range.
-    mutating func release(withCommandsTo range: RangeID, now: Instant) -> [SessionRef] {
+    mutating func release(withCommandsTo range: RangeID, now: Instant) -> [Reader] {
         guard range.store == .inbox, let since = groups[range.number]?.since,
             since + Self.gatherTime <= now
         else { return [] }
@@ -67,7 +73,7 @@ struct HeldAcknowledgements {
     }
 
     /// Returns all sessions if one has waited for `holdTimeMax`.
-    mutating func timerFired(_ timers: inout TimerWheel, now: Instant) -> [SessionRef] {
+    mutating func timerFired(_ timers: inout TimerWheel, now: Instant) -> [Reader] {
         isTimerSet = false
         guard let oldest = groups.values.lazy.map(\.since).min() else { return [] }
         guard oldest + Self.holdTimeMax <= now else {

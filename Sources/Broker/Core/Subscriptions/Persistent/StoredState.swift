@@ -27,6 +27,9 @@ final class StoredState {
     var leader: WorkerAddress?
     /// The session's place in the worker's lists of those with acknowledgements to send.
     var marks: AcknowledgingSessions.Marks = []
+    /// The session was resumed with subscriptions, and this connection has proposed no change of
+    /// them. A SUBSCRIBE then probably repeats them.
+    var expectsResubscribe: Bool
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 
@@ -36,6 +39,7 @@ final class StoredState {
     init(_ result: AttachResult, limits: QueueLimits) {
         incarnation = result.incarnation
         firstLive = result.nextSequence
+        expectsResubscribe = !result.subscriptions.isEmpty
         self.limits = limits
         if result.queuedMessages > 0 {
             depthEstimate = QueueDepthEstimate(

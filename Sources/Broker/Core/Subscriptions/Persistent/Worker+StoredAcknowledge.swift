@@ -73,6 +73,7 @@ extension Worker {
             for ref in acknowledging.due { flushAcknowledgements(of: ref) }
             acknowledging.removeDue()
         }
+        if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         guard acknowledging.held.mayHoldSessions else { return }
         client.forEachRangeWithNewCommands { range in
             proposeHeld(acknowledging.held.release(withCommandsTo: range, now: now))
@@ -114,20 +115,24 @@ extension Worker {
             return proposeAcknowledgements(stored, session, ref)
         }
         stored.marks.insert(.held)
-        proposeHeld(acknowledging.held.add(ref, in: range, &timers, now: now))
+        proposeHeld(acknowledging.held.add(.session(ref), in: range, &timers, now: now))
     }
 
     func heldAcknowledgementsTimerFired() {
         proposeHeld(acknowledging.held.timerFired(&timers, now: now))
     }
 
-    private func proposeHeld(_ released: [SessionRef]) {
-        for ref in released {
-            guard let session = find(ref), let stored = session.pointee.stored else {
-                continue
+    func proposeHeld(_ released: [HeldAcknowledgements.Reader]) {
+        for reader in released {
+            switch reader {
+            case .session(let ref):
+                guard let session = find(ref), let stored = session.pointee.stored else { continue }
+                stored.marks.remove(.held)
+                proposeAcknowledgements(stored, session, ref)
+            case .member(let membership):
+                membership.marks.remove(.held)
+                flushAcknowledgements(of: membership)
             }
-            stored.marks.remove(.held)
-            proposeAcknowledgements(stored, session, ref)
         }
     }
 

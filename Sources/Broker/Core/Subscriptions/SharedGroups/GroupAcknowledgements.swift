@@ -22,8 +22,7 @@ struct GroupAcknowledgements {
 
     /// Lists a membership whose acknowledgements must be sent at the end of the turn.
     mutating func mark(_ membership: GroupMembership) {
-        guard !membership.isMarked else { return }
-        membership.isMarked = true
+        guard membership.marks.insert(.due).inserted else { return }
         memberships.append(membership)
     }
 
@@ -54,7 +53,7 @@ struct GroupAcknowledgements {
         stored.transferred.removeAll()
     }
 
-    /// The caller must clear `isMarked` of each membership when it flushes that membership.
+    /// The caller must clear the mark `due` of each membership when it flushes that membership.
     mutating func take() -> [GroupMembership] {
         defer { memberships = [] }
         return memberships

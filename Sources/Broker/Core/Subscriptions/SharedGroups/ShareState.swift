@@ -37,15 +37,16 @@ final class GroupMembership {
     var openTakes = 0
     /// Whether the session has left the group. The group is notified once no take is pending.
     var isLeaving = false
-    /// Acknowledgements for the group's inbox, collected during a turn.
+    /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.
     var openAcknowledgements = 0
     /// Set when the connection has closed: the final credit message for the group's inbox. It is
     /// sent once all acknowledge and take commands have completed.
     var finalCredit: GroupCreditMessage?
-    /// Whether this membership is in the worker's list of those with acknowledgements to send.
-    var isMarked = false
+    var marks: AcknowledgingSessions.Marks = []
+    /// The PUBACKs among `acknowledgements` that may wait for another write.
+    var finished = FinishedEntries()
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
     var restriction = MemberRestriction()
@@ -88,6 +89,14 @@ final class GroupMembership {
             max(finishedCount, WorkerLimits.groupCreditMessages),
             WorkerLimits.groupCreditMessagesMax)
         finishedCount = 0
+    }
+
+    /// Whether the acknowledgements can wait without keeping messages from the member or filling
+    /// the group's queue.
+    func mayHoldAcknowledgements(receiveMaximum: Int, _ limits: QueueLimits) -> Bool {
+        finished.messages == acknowledgements.count && !acknowledgements.isEmpty && !isLeaving
+            && held.count <= min(receiveMaximum, creditMax) / 2
+            && HeldAcknowledgements.mayHold(finished, in: limits)
     }
 
     /// Doubles the credit if the member has completed at least that many messages. Returns whether

@@ -486,6 +486,10 @@ extension Worker {
         session.pointee.windows.leasedCount -= 1
         session.pointee.windows.recordFinished(1, now: now)
         flight.membership.finishedCount += 1
+        if flight.sequence != 0 {
+            flight.membership.finished.messages += 1
+            flight.membership.finished.bytes += flight.record.count
+        }
         if session.pointee.flags.contains(.sharesFull) {
             share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
         }

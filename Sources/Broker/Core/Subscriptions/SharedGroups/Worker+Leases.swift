@@ -275,20 +275,33 @@ extension Worker {
 
     // MARK: Acknowledging
 
-    /// Called at the end of the turn. Proposes one command for each membership that has pending
-    /// acknowledgements.
+    /// Called at the end of the turn. Proposes one command for each membership whose acknowledgements
+    /// cannot wait for another write.
     func flushGroupAcknowledgements() {
         for membership in groupAcknowledgements.take() {
-            membership.isMarked = false
-            flushAcknowledgements(of: membership)
+            membership.marks.remove(.due)
+            if !holdAcknowledgements(of: membership) { flushAcknowledgements(of: membership) }
             updateCredit(membership)
         }
+    }
+
+    private func holdAcknowledgements(of membership: GroupMembership) -> Bool {
+        guard let session = find(membership.session), let stored = session.pointee.stored,
+            membership.mayHoldAcknowledgements(
+                receiveMaximum: Int(session.pointee.windows.receiveMaximum), stored.limits)
+        else { return false }
+        if membership.marks.contains(.held) { return true }
+        let key = InboxKeys.routingKey(membership.group)
+        guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else { return false }
+        membership.marks.insert(.held)
+        proposeHeld(acknowledging.held.add(.member(membership), in: range, &timers, now: now))
+        return true
     }
 
     func flushAcknowledgements(of membership: GroupMembership) {
         let entries = membership.acknowledgements
         guard !entries.isEmpty else { return }
-        membership.acknowledgements = []
+        (membership.acknowledgements, membership.finished) = ([], FinishedEntries())
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [

@@ -68,6 +68,15 @@ extension Worker {
         task.name = name
         task.waiting += 1
         let tenant = session.pointee.tenant
+        if session.pointee.stored?.expectsResubscribe == true,
+            sendBuffer.versions.active >= .budgets,
+            sendQuery(
+                .inbox, InboxKeys.routingKey(name), .resubscribe(task, positions, tenant),
+                InboxQuery.resubscribe(command).encoded)
+        {
+            return
+        }
+        session.pointee.stored?.expectsResubscribe = false
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .storedSubscription(task, positions, tenant)
         ) { InboxCommand.subscribe(command).encode(into: &$0) }
@@ -75,6 +84,19 @@ extension Worker {
             giveBackReservations(task, positions, tenant)
             failStored(task, positions)
         }
+    }
+
+    /// Completes an unchanged SUBSCRIBE without a write, and proposes any other.
+    func resubscribeDone(
+        _ task: SubscribeTask, _ positions: [Int], _ tenant: TenantSlot,
+        _ result: SubscriptionResult?
+    ) {
+        if result?.items.count == positions.count {
+            return storedSubscriptionDone(task, positions, tenant, result)
+        }
+        giveBackReservations(task, positions, tenant)
+        find(task.session)?.pointee.stored?.expectsResubscribe = false
+        retryBusyFilters(task, positions)
     }
 
     /// Called when the inbox has stored the subscriptions and their intents. Changes the routes

@@ -131,6 +131,7 @@ extension Worker {
 
     func removeSubscriptions(_ task: SubscribeTask, _ valid: [Int], _ session: SessionHandle) {
         let name = sessionName(session)
+        session.pointee.stored?.expectsResubscribe = false
         let command = UnsubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             filters: valid.map { task.entries[$0].filter },

@@ -21,6 +21,8 @@ enum Operation {
     case departure(DepartureTask)
     /// Records entries of a persistent session's SUBSCRIBE or UNSUBSCRIBE in its inbox.
     case storedSubscription(SubscribeTask, [Int], TenantSlot)
+    /// Asks the inbox whether it has these entries of a SUBSCRIBE already.
+    case resubscribe(SubscribeTask, [Int], TenantSlot)
     /// Adds or removes the dist route for one filter of the task. Completes when the change is in
     /// effect everywhere.
     case route(SubscribeTask, entry: Int)

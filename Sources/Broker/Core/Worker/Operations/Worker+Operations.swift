@@ -94,6 +94,8 @@ extension Worker {
             }
         case .storedSubscription(let task, let positions, let tenant):
             storedSubscriptionDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
+        case .resubscribe(let task, let positions, let tenant):
+            resubscribeDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
         case .match(let batch): handleMatchResponse(batch, completion, result)

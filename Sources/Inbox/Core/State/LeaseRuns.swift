@@ -1,0 +1,37 @@
+import Base
+
+/// Decides how many messages in a row go to one member of a large, busy group. The messages of a
+/// run share their socket writes and their acknowledgement.
+///
+/// A run is at most what an average member finished in an eighth of the last second, so a group of
+/// slow workers gets its messages one by one. Owned by `GroupLeases`.
+package struct LeaseRuns {
+    /// The members of a smaller group get several messages of each log entry anyway.
+    private static var membersMin: Int { 16 }
+    private static var runMax: Int { 32 }
+
+    private var second: UInt64 = 0
+    /// The messages that were finished in `second`, and in the one before it.
+    private var finished = 0
+    private var finishedBefore = 0
+    /// The messages that may still go to the member that got the last one.
+    package private(set) var left = 0
+
+    package init() {}
+
+    package mutating func advance(to time: WallTime) {
+        let current = time.milliseconds / 1_000
+        guard current != second else { return }
+        finishedBefore = current == second + 1 ? finished : 0
+        (second, finished, left) = (current, 0, 0)
+    }
+
+    package mutating func recordFinished() { finished += 1 }
+
+    package mutating func recordLease(isSameMember: Bool, members: Int) {
+        if !isSameMember || left == 0 {
+            left = members < Self.membersMin ? 0 : min(finishedBefore / 8 / members, Self.runMax)
+        }
+        left = max(left - 1, 0)
+    }
+}
