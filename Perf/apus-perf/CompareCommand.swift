@@ -30,8 +30,8 @@ struct CompareCommand: ParsableCommand {
             "A broker to start. May be repeated.",
             discussion: """
                 The form is [NAME:]KIND[=PROGRAM][,OPTION=VALUE...]. KIND is apus, mosquitto, \
-                flashmq, rabbitmq or forwarder. Options are for apus: nodes=3 starts a cluster, \
-                and the others are passed with --set.
+                flashmq, rabbitmq, nats or forwarder. nodes=3 starts a cluster of apus or nats. \
+                Other options are passed to apus with --set.
                 """))
     var brokers: [String] = []
 

@@ -66,6 +66,9 @@ struct TrafficArguments: ParsableArguments {
     @Flag(help: "With several hosts, connects subscriber i to the host after that of publisher i.")
     var crossNodes = false
 
+    @Flag(help: "Each publisher has a persistent session, a will and a subscription to commands.")
+    var devices = false
+
     @Option(
         name: [.short, .long], help: "QoS of published messages.",
         completion: .list(["0", "1", "2"]))
@@ -182,6 +185,7 @@ extension LoadOptions {
         topics = traffic.topics
         storesSessions = traffic.persistent
         crossesNodes = traffic.crossNodes
+        publishesAsDevices = traffic.devices
         payloadBytes = traffic.size
         payload = traffic.message.map(PayloadTemplate.init)
         retain = traffic.retain

@@ -44,6 +44,8 @@ package struct LoadOptions: Sendable {
     package var offline = Duration.zero
     /// Whether subscriber `i` connects to the address after that of publisher `i`.
     package var crossesNodes = false
+    /// Whether each publisher has a persistent session, a will and a subscription to commands.
+    package var publishesAsDevices = false
     /// The number of filters of each client in the `idle` and `storm` scenarios.
     package var subscriptionsEach = 1
 
@@ -126,6 +128,12 @@ package enum TrafficShape: String, Sendable, CaseIterable {
         group.firstNumber = 0
         group.publishing = options.publishPlan(topic, streams: count)
         group.publishing?.copies = copies
+        if options.publishesAsDevices {
+            (group.cleanStart, group.sessionExpiry) = (false, 3600)
+            group.subscriptions = [options.subscribePlan("\(options.prefix)-commands/%i/#")]
+            group.will = StatusMessage(
+                topic: TextPattern("\(options.prefix)-status/%i"), payload: TextPattern("offline"))
+        }
         return group
     }
 

@@ -6,7 +6,7 @@ import Glibc
 /// Each serves clients on one thread where it has such a setting, and has its queue limits raised
 /// so that it drops nothing under the presets.
 package enum KnownBroker: String, CaseIterable, Sendable {
-    case apus, mosquitto, flashmq, rabbitmq, forwarder
+    case apus, mosquitto, flashmq, rabbitmq, nats, forwarder
 
     /// Parses `[NAME:]KIND[=PROGRAM][,OPTION=VALUE…]`. `generator` is the path of `apus-perf`,
     /// which is also the forwarder.
@@ -23,9 +23,13 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             throw failure("the kind must be one of \(kinds)")
         }
         let options = parts.dropFirst().map { $0.joined(separator: "=") }
-        guard parts.dropFirst().allSatisfy({ $0.count == 2 }), kind == .apus || options.isEmpty
-        else { throw failure("only apus takes options, in the form ,OPTION=VALUE") }
-        guard !usesTLS || kind != .forwarder && kind != .rabbitmq else {
+        let nodes = options.last { $0.hasPrefix("nodes=") }.map { Int($0.dropFirst(6)) ?? 0 }
+        guard parts.dropFirst().allSatisfy({ $0.count == 2 }),
+            kind == .apus || options.count == (kind == .nats && nodes != nil ? 1 : 0)
+        else {
+            throw failure("only apus takes options, in the form ,OPTION=VALUE; nats takes nodes")
+        }
+        guard !usesTLS || [.apus, .mosquitto, .flashmq].contains(kind) else {
             throw failure("--tls works with apus, mosquitto and flashmq only")
         }
         let wanted = parts[0].count == 2 ? String(parts[0][1]) : nil
@@ -38,6 +42,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             case .mosquitto: mosquitto(program, usesTLS)
             case .flashmq: flashMQ(program, usesTLS)
             case .rabbitmq: rabbitMQ(program)
+            case .nats: nats(program, nodes: nodes ?? 1)
             case .forwarder: BrokerSpec(name: "", start: [program, "forwarder", "-p", "{port}"])
             }
         spec.name = String(names[0])
@@ -52,7 +57,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
     /// generator and then on the PATH.
     private func find(_ wanted: String?, generator: String) -> String? {
         if self == .forwarder, wanted == nil { return generator }
-        let name = wanted ?? (self == .rabbitmq ? "rabbitmq-server" : rawValue)
+        let name = wanted ?? (self == .rabbitmq || self == .nats ? rawValue + "-server" : rawValue)
         let path = ProcessInfo.processInfo.environment["PATH"] ?? ""
         let folders =
             [Self.folder(of: generator)] + path.split(separator: ":").map(String.init)
@@ -127,6 +132,25 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         return spec
     }
 
+    /// JetStream keeps a replica on every node, and syncs a message before it is acknowledged.
+    private static func nats(_ program: String, nodes: Int) -> BrokerSpec {
+        var spec = BrokerSpec(name: "", start: [program, "-c", "{data}/nats.conf"])
+        var lines = [
+            "server_name: '{host}'", "listen: '{host}:{port3}'",
+            "jetstream { store_dir: '{data}/data', sync_interval: always }",
+            "mqtt { listen: '{host}:{port}', stream_replicas: \(nodes), max_ack_pending: 1000 }",
+        ]
+        if nodes > 1, nodes <= BrokerSpec.nodesMax {
+            let routes = (1...nodes).map { "'nats://127.0.0.\($0):{port2}'" }.joined(separator: ",")
+            lines.append("cluster { name: compare, listen: '{host}:{port2}', routes: [\(routes)] }")
+            spec.settleSeconds = 8
+        }
+        spec.files = ["nats.conf": lines.joined(separator: "\n") + "\n"]
+        spec.version = [program, "--version"]
+        spec.nodes = nodes
+        return spec
+    }
+
     /// Persistent sessions get quorum queues, which sync a message before it is acknowledged.
     private static func rabbitMQ(_ program: String) -> BrokerSpec {
         // Erlang would start its port mapper as a daemon that outlives the run. One that is started
@@ -159,6 +183,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             // Makes the start script replace itself with the broker.
             "RUNNING_UNDER_SYSTEMD": "true",
         ]
+        spec.version = [folder(of: program) + "/rabbitmqctl", "version"]
         spec.readySeconds = 120
         spec.settleSeconds = 1
         return spec
