@@ -133,7 +133,9 @@ var targets: [Target] = [
         name: "RaftSimulation", dependencies: ["Base", "Raft"],
         path: "Tests/Simulation/Groups/Net", swiftSettings: swiftSettings),
     tests("RaftTests", ["Base", "Raft", "RaftSimulation", "TestKit"], exclude: ["Scripts"]),
-    tests("EventLoopsTests", ["Base", "EventLoops", "CLinux", "COpenSSL", "TestKit"]),
+    tests(
+        "EventLoopsTests", ["Base", "EventLoops", "CLinux", "COpenSSL", "TestKit"] + fuzzing,
+        exclude: fuzzSlice("CompactTLSTests.swift")),
     tests(
         "ClusterLinksTests", ["Base", "EventLoops", "Cluster", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
@@ -202,7 +204,7 @@ var targets: [Target] = [
         "fuzz", path: "Tests/Fuzz",
         [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
-            "TestKit",
+            "COpenSSL", "TestKit",
         ]),
     tool("simulate", path: "Tests/Simulation/Run", ["Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),

@@ -112,7 +112,7 @@ def nightly_steps(seed: int) -> list[Step]:
         "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
         "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
         "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
-        f"rehearsal SEED={seed}": 30,
+        f"rehearsal SEED={seed} ARGS=--compact": 30,
     }
     return [
         setup("cluster", "mosquitto"),

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <openssl/core_names.h>
+#include <openssl/kdf.h>
 #include <openssl/params.h>
 
 static int pipe_read(BIO *bio, char *target, size_t count, size_t *done) {
@@ -21,21 +22,27 @@ static int pipe_read(BIO *bio, char *target, size_t count, size_t *done) {
     return 1;
 }
 
-static int pipe_write(BIO *bio, const char *bytes, size_t count, size_t *done) {
-    apus_tls_pipe *pipe = BIO_get_data(bio);
-    BIO_clear_retry_flags(bio);
-    *done = 0;
-    if (count > pipe->out_max - pipe->out_count) return 0;
-    if (pipe->out_count + count > pipe->out_capacity) {
+uint8_t *apus_tls_reserve(apus_tls_pipe *pipe, size_t count) {
+    if (count > pipe->out_max - pipe->out_count) return NULL;
+    if (pipe->out == NULL || pipe->out_count + count > pipe->out_capacity) {
         size_t capacity = pipe->out_capacity * 2;
         if (capacity < pipe->out_count + count) capacity = pipe->out_count + count;
         if (capacity < 4096) capacity = 4096;
         uint8_t *larger = realloc(pipe->out, capacity);
-        if (larger == NULL) return 0;
+        if (larger == NULL) return NULL;
         pipe->out = larger;
         pipe->out_capacity = capacity;
     }
-    memcpy(pipe->out + pipe->out_count, bytes, count);
+    return pipe->out + pipe->out_count;
+}
+
+static int pipe_write(BIO *bio, const char *bytes, size_t count, size_t *done) {
+    apus_tls_pipe *pipe = BIO_get_data(bio);
+    BIO_clear_retry_flags(bio);
+    *done = 0;
+    uint8_t *target = apus_tls_reserve(pipe, count);
+    if (target == NULL) return 0;
+    memcpy(target, bytes, count);
     pipe->out_count += count;
     *done = count;
     return 1;
@@ -106,4 +113,26 @@ int apus_tls_start_mac(EVP_MAC_CTX *mac, const uint8_t *key, size_t count) {
         OSSL_PARAM_construct_end(),
     };
     return EVP_MAC_CTX_set_params(mac, parameters) == 1;
+}
+
+int apus_tls_derive(
+    int version, const char *digest, const void *secret, size_t secret_count, const void *context,
+    size_t context_count, void *target, size_t count) {
+    int is_hkdf = version == TLS1_3_VERSION;
+    int mode = EVP_KDF_HKDF_MODE_EXPAND_ONLY;
+    OSSL_PARAM parameters[] = {
+        OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, (char *)digest, 0),
+        OSSL_PARAM_construct_octet_string(
+            is_hkdf ? OSSL_KDF_PARAM_KEY : OSSL_KDF_PARAM_SECRET, (void *)secret, secret_count),
+        OSSL_PARAM_construct_octet_string(
+            is_hkdf ? OSSL_KDF_PARAM_INFO : OSSL_KDF_PARAM_SEED, (void *)context, context_count),
+        is_hkdf ? OSSL_PARAM_construct_int(OSSL_KDF_PARAM_MODE, &mode) : OSSL_PARAM_construct_end(),
+        OSSL_PARAM_construct_end(),
+    };
+    EVP_KDF *function = EVP_KDF_fetch(NULL, is_hkdf ? "HKDF" : "TLS1-PRF", NULL);
+    EVP_KDF_CTX *state = EVP_KDF_CTX_new(function);
+    int is_derived = state != NULL && EVP_KDF_derive(state, target, count, parameters) == 1;
+    EVP_KDF_CTX_free(state);
+    EVP_KDF_free(function);
+    return is_derived;
 }

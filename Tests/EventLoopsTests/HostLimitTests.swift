@@ -70,6 +70,15 @@ struct HostLimitTests {
         #expect(used.withLock { $0 } == [.epoll, .epoll])
     }
 
+    @Test("listeners without a limit of handshakes divide an eighth of the memory")
+    func handshakesFromMemory() {
+        var limits = TLSLimits()
+        limits.limitHandshakes(listeners: [0, 7, 0], memory: 4 << 30, loops: 2)
+        #expect(limits.listenerHandshakesMax == 2_048 && limits.handshakesMax == 4_103)
+        limits.limitHandshakes(listeners: [0], memory: 0, loops: 2)
+        #expect(limits.handshakesMax == 256)
+    }
+
     @Test("each TLS listener has its own limit of handshakes")
     func handshakesPerListener() throws {
         let authority = try TLSAuthority()

@@ -23,6 +23,14 @@ typedef struct apus_tls_pipe {
     size_t out_max;
 } apus_tls_pipe;
 
+// Makes room for `count` more bytes of output, and returns their address. Returns null on failure.
+uint8_t *apus_tls_reserve(apus_tls_pipe *pipe, size_t count);
+
+// Runs HKDF-Expand for TLS 1.3, and the PRF for TLS 1.2. Returns 0 on failure.
+int apus_tls_derive(
+    int version, const char *digest, const void *secret, size_t secret_count, const void *context,
+    size_t context_count, void *target, size_t count);
+
 // Creates a session of `context` whose BIO uses `pipe`. Returns null on failure.
 SSL *apus_tls_session(SSL_CTX *context, apus_tls_pipe *pipe);
 

@@ -20,13 +20,17 @@ final class IntermediateChain {
     }
 
     /// Reads the chain that `store` saved in a session.
-    init(session: OpaquePointer?) {
-        stack = OPENSSL_sk_new_null()
+    convenience init(session: OpaquePointer?) {
         var data: UnsafeMutableRawPointer?
         var count = 0
-        guard let session, SSL_SESSION_get0_ticket_appdata(session, &data, &count) == 1, let data
-        else { return }
-        let start = UnsafePointer(data.assumingMemoryBound(to: UInt8.self))
+        if let session { SSL_SESSION_get0_ticket_appdata(session, &data, &count) }
+        self.init(encoded: UnsafeRawBufferPointer(start: data, count: count))
+    }
+
+    init(encoded: UnsafeRawBufferPointer) {
+        stack = OPENSSL_sk_new_null()
+        guard let start = encoded.baseAddress?.assumingMemoryBound(to: UInt8.self) else { return }
+        let count = encoded.count
         var next: UnsafePointer<UInt8>? = start
         while let position = next, position < start + count,
             let certificate = d2i_X509(nil, &next, start + count - position)

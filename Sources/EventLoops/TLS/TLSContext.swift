@@ -23,6 +23,7 @@ package final class TLSContext: @unchecked Sendable {
     let trust: ClientTrust?
     /// See `TLSServerOptions.handshakesMax`.
     let handshakesMax: Int?
+    let isCompact: Bool
     let refusesUnknownNames: Bool
     let isServer: Bool
     /// Non-fatal problems to report to the operator, such as expired certificates.
@@ -44,7 +45,7 @@ package final class TLSContext: @unchecked Sendable {
         contexts: [OpaquePointer], names: TLSNameTable, protocols: [String],
         ticketKeys: TLSTicketKeys?, refusesUnknownNames: Bool, isServer: Bool,
         warnings: [String], expiries: [Expiry], sharedKeys: TLSSharedKeys? = nil,
-        trust: ClientTrust? = nil, handshakesMax: Int? = nil
+        trust: ClientTrust? = nil, handshakesMax: Int? = nil, isCompact: Bool = false
     ) {
         self.contexts = contexts
         self.names = names
@@ -57,6 +58,7 @@ package final class TLSContext: @unchecked Sendable {
         self.sharedKeys = sharedKeys
         self.trust = trust
         self.handshakesMax = handshakesMax
+        self.isCompact = isCompact
     }
 
     deinit {
@@ -81,7 +83,8 @@ package final class TLSContext: @unchecked Sendable {
                 contexts: contexts, names: loader.names, protocols: options.protocols,
                 ticketKeys: ticketKeys, refusesUnknownNames: options.refusesUnknownNames,
                 isServer: true, warnings: loader.warnings, expiries: loader.expiries,
-                trust: loader.trust, handshakesMax: options.handshakesMax)
+                trust: loader.trust, handshakesMax: options.handshakesMax,
+                isCompact: options.isCompact)
             result.installCallbacks()
             return result
         } catch {
@@ -154,6 +157,7 @@ package final class TLSContext: @unchecked Sendable {
             SSL_CTX_set_session_ticket_cb(
                 context, TLSCallbacks.issueTicket, TLSCallbacks.acceptTicket, me)
             SSL_CTX_set_ex_data(context, TLSCallbacks.contextIndex, me)
+            if isCompact { SSL_CTX_set_keylog_callback(context, TakeoverProof.recordSecret) }
             if !protocols.isEmpty {
                 SSL_CTX_set_alpn_select_cb(context, TLSCallbacks.selectProtocol, me)
             }

@@ -10,7 +10,8 @@ import COpenSSL
 /// ```
 /// OpenSSL only receives whole records. A connection that is waiting for the rest of a record
 /// therefore keeps its bytes in the loop's own block and holds none of OpenSSL's 16 KiB buffers,
-/// which exist only during a call.
+/// which exist only during a call. On a compact listener, a `CompactSession` replaces OpenSSL's
+/// session once data has passed in both directions.
 ///
 /// Owned by and confined to one loop. At most `handshakesMax` handshakes run at once, plus
 /// `sharedKeyHandshakesMax` that use pre-shared keys. Each handshake may receive
@@ -25,7 +26,11 @@ package final class TLSEngine {
 
     fileprivate struct Session {
         /// Nil until the first whole record has arrived, so that a silent connection costs nothing.
+        /// Nil again when `compact` is set.
         var ssl: OpaquePointer?
+        /// Both are retained. At most one is set.
+        var proof: Unmanaged<TakeoverProof>?
+        var compact: Unmanaged<CompactSession>?
         /// Retained for as long as the session exists.
         let context: Unmanaged<TLSContext>
         var window = PlainWindow()
@@ -37,6 +42,13 @@ package final class TLSEngine {
         /// The number of bytes that the established session has sent as automatic responses (key
         /// updates).
         var automaticResponseBytes: UInt32 = 0
+
+        func free() {
+            SSL_free(ssl)
+            proof?.release()
+            compact?.release()
+            context.release()
+        }
     }
 
     enum Phase: UInt8 {
@@ -50,6 +62,7 @@ package final class TLSEngine {
     }
 
     private let pipe: UnsafeMutablePointer<apus_tls_pipe>
+    private let workspace: CompactSession.Workspace
     private var sessions = Slab<Session>()
     /// The buffer in which small writes are coalesced into one record.
     private let gathered: UnsafeMutableRawPointer
@@ -66,6 +79,7 @@ package final class TLSEngine {
         pipe = .allocate(capacity: 1)
         pipe.initialize(to: apus_tls_pipe())
         pipe.pointee.out_max = limits.outputBytesMax
+        workspace = CompactSession.Workspace(pipe: pipe)
         gathered = .allocate(byteCount: Self.plainBytesMax, alignment: 16)
     }
 
@@ -118,6 +132,9 @@ package final class TLSEngine {
         }
         if context.isServer { SSL_set_accept_state(ssl) } else { SSL_set_connect_state(ssl) }
         if context.trust != nil { refusedCertificate.observe(ssl) }
+        if context.isCompact {
+            session.pointee.proof = .passRetained(TakeoverProof(observing: ssl))
+        }
         session.pointee.ssl = ssl
         session.pointee.phase = .handshaking
         counters.handshaking += 1
@@ -134,7 +151,9 @@ package final class TLSEngine {
             limits.handshakesMax
             + (context.sharedKeys == nil ? 0 : limits.sharedKeyHandshakesMax)
         let ownCount = Self.limitedListener(of: context).flatMap { listenerHandshakes[$0] } ?? 0
-        return counters.handshaking < most && ownCount < context.handshakesMax ?? .max
+        let ownMax =
+            context.handshakesMax == 0 ? limits.listenerHandshakesMax : context.handshakesMax
+        return counters.handshaking < most && ownCount < ownMax ?? .max
     }
 
     func hasStarted(_ slot: Int32) -> Bool { sessions[pointer: slot].pointee.phase != .silent }
@@ -160,30 +179,31 @@ package final class TLSEngine {
     /// Frees a session.
     package func close(_ slot: Int32) {
         leaveHandshake(slot)
-        let session = sessions.remove(slot)
+        let session = detach(slot).session
         if let ssl = session.ssl {
             // Otherwise OpenSSL treats a close without close_notify as an attack and invalidates
             // the ticket.
             SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN)
-            SSL_free(ssl)
         }
-        session.context.release()
-        counters.sessions -= 1
+        session.free()
     }
 
     /// An established session that belongs to no engine. It must be attached or discarded.
     struct MovingSession {
         fileprivate let session: Session
 
-        func discard() {
-            SSL_free(session.ssl)
-            session.context.release()
-        }
+        func discard() { session.free() }
     }
 
     func detach(_ slot: Int32) -> MovingSession {
+        let session = sessions.remove(slot)
         counters.sessions -= 1
-        return MovingSession(session: sessions.remove(slot))
+        if session.compact != nil { counters.compact -= 1 }
+        let suite =
+            session.compact?.takeUnretainedValue().suite
+            ?? session.proof?.takeUnretainedValue().suite
+        if let suite { workspace.cipher.wipe(suite) }
+        return MovingSession(session: session)
     }
 
     func attach(_ moving: MovingSession) -> Int32 {
@@ -194,6 +214,7 @@ package final class TLSEngine {
             }
         }
         counters.sessions += 1
+        if moving.session.compact != nil { counters.compact += 1 }
         return sessions.insert(moving.session)
     }
 
@@ -219,6 +240,9 @@ package final class TLSEngine {
         else { return .none }
         let whole = Self.wholeRecords(UnsafeRawBufferPointer(rebasing: buffer[rawStart...]))
         guard whole > 0 else { return .none }
+        if let compact = session.pointee.compact?.takeUnretainedValue() {
+            return checkAutomaticResponses(slot, read(slot, base, count: whole, compact))
+        }
         if session.pointee.phase == .silent, !start(slot) { return fail(slot, Self.busy) }
         ERR_clear_error()
         pipe.pointee.in = UnsafePointer((base + rawStart).assumingMemoryBound(to: UInt8.self))
@@ -270,7 +294,7 @@ package final class TLSEngine {
         return offset
     }
 
-    private static func recordCount(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> Int? {
+    static func recordCount(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> Int? {
         let count = 5 + Int(bytes[offset + 3]) << 8 + Int(bytes[offset + 4])
         guard (20...24).contains(bytes[offset]), bytes[offset + 1] == 3, count <= recordBytesMax
         else { return nil }
@@ -294,6 +318,7 @@ package final class TLSEngine {
             leaveHandshake(slot)
             session.pointee.phase = .established
             counters.handshakes += 1
+            if let ssl = session.pointee.ssl { prove(slot) { $0.finishHandshake(of: ssl) } }
             // OpenSSL also reports a handshake with a pre-shared key as resumed.
             let usesSharedKey = session.pointee.context.takeUnretainedValue().sharedKeys != nil
             if !usesSharedKey, SSL_session_reused(session.pointee.ssl) == 1 {
@@ -310,6 +335,8 @@ package final class TLSEngine {
     private func read(_ slot: Int32, _ base: UnsafeMutableRawPointer) -> TLSEvent? {
         let session = sessions[pointer: slot]
         let ssl = session.pointee.ssl
+        let records = UnsafeRawBufferPointer(start: pipe.pointee.in, count: pipe.pointee.in_count)
+        prove(slot) { $0.proveInput(records, workspace.cipher) }
         while true {
             let pending = SSL_pending(ssl)
             guard pending > 0 || pipe.pointee.in_count > 0, let next = pipe.pointee.in else {
@@ -334,6 +361,41 @@ package final class TLSEngine {
             default: return fail(slot, reason(slot))
             }
         }
+    }
+
+    private func read(
+        _ slot: Int32, _ base: UnsafeMutableRawPointer, count: Int, _ compact: CompactSession
+    ) -> TLSEvent {
+        let session = sessions[pointer: slot]
+        var rest = UnsafeMutableRawBufferPointer(
+            start: base + session.pointee.window.rawStart, count: count)
+        while !rest.isEmpty {
+            let before = rest.count
+            switch compact.read(&rest, workspace) {
+            case .data(let plain):
+                UnsafeMutableRawBufferPointer(
+                    start: base + Int(session.pointee.window.plain), count: plain.count
+                )
+                .copyMemory(from: plain)
+                session.pointee.window.grow(
+                    plain.count, dropping: before - rest.count - plain.count)
+            case .closed:
+                session.pointee.phase = .halfClosed
+                return .closed
+            case .failed(let reason): return fail(slot, reason)
+            }
+        }
+        return .none
+    }
+
+    /// Runs a step of the session's proof, if it has one. A step that returns false ends the proof.
+    @inline(__always)
+    private func prove(_ slot: Int32, _ step: (TakeoverProof) -> Bool) {
+        let session = sessions[pointer: slot]
+        guard let proof = session.pointee.proof?.takeUnretainedValue(), !step(proof) else { return }
+        if session.pointee.compact == nil, let suite = proof.suite { workspace.cipher.wipe(suite) }
+        session.pointee.proof.take()?.release()
+        ERR_clear_error()
     }
 
     /// Whether no more input will arrive, because the peer closed the session or the session
@@ -404,7 +466,13 @@ package final class TLSEngine {
 
     private func write(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Bool {
         let session = sessions[pointer: slot]
+        if let compact = session.pointee.compact?.takeUnretainedValue() {
+            if compact.write(bytes, workspace) { return true }
+            session.pointee.phase = .ended
+            return false
+        }
         guard let ssl = session.pointee.ssl, SSL_is_init_finished(ssl) == 1 else { return false }
+        let start = output.count
         ERR_clear_error()
         var rest = bytes[...]
         while !rest.isEmpty {
@@ -416,12 +484,24 @@ package final class TLSEngine {
             }
             rest = rest.dropFirst(written)
         }
+        prove(slot) { proof in
+            let records = UnsafeRawBufferPointer(rebasing: output[start...])
+            if !hasEnded(slot),
+                let compact = proof.takeOver(from: ssl, after: records, workspace.cipher)
+            {
+                SSL_free(session.pointee.ssl.take())
+                session.pointee.compact = .passRetained(compact)
+                counters.compact += 1
+            }
+            return false
+        }
         return true
     }
 
     /// Sends close_notify to the peer.
     package func shutDown(_ slot: Int32) {
         let session = sessions[pointer: slot]
+        session.pointee.compact?.takeUnretainedValue().shutDown(workspace)
         guard let ssl = session.pointee.ssl, SSL_is_init_finished(ssl) == 1,
             session.pointee.phase != .ended
         else { return }
@@ -456,6 +536,9 @@ package final class TLSEngine {
 
     /// The certificate that the peer has proved it owns, if it presented one.
     package func peerCertificate(_ slot: Int32) -> PeerCertificate? {
+        if let compact = sessions[pointer: slot].pointee.compact?.takeUnretainedValue() {
+            return compact.certificates.withParsed { own, _ in PeerCertificate(own) } ?? nil
+        }
         guard let ssl = sessions[pointer: slot].pointee.ssl,
             let certificate = SSL_get1_peer_certificate(ssl)
         else { return nil }
@@ -476,13 +559,22 @@ package final class TLSEngine {
     /// ignored, because a CRL that is renewed late must not disconnect every client.
     package func recheck(_ slot: Int32, against current: TLSContext) -> Recheck {
         let session = sessions[pointer: slot].pointee
-        guard let trust = current.trust, let ssl = session.ssl,
-            trust.digest != session.context.takeUnretainedValue().trust?.digest,
-            let certificate = SSL_get0_peer_certificate(ssl)
+        guard let trust = current.trust,
+            trust.digest != session.context.takeUnretainedValue().trust?.digest
         else { return .notNeeded }
-        let chain = IntermediateChain(connection: ssl)
-        let refusal = trust.refusal(of: certificate, chain, checksTime: false)
-        return refusal.map { .refused("certificate refused after a reload: " + $0) } ?? .accepted
+        func check(_ certificate: OpaquePointer, _ chain: IntermediateChain) -> Recheck {
+            let refusal = trust.refusal(of: certificate, chain, checksTime: false)
+            return refusal.map { .refused("certificate refused after a reload: " + $0) }
+                ?? .accepted
+        }
+        if let kept = session.compact?.takeUnretainedValue().certificates, !kept.isEmpty {
+            return kept.withParsed(check)
+                ?? .refused("cannot verify the certificate: out of memory")
+        }
+        guard let ssl = session.ssl, let certificate = SSL_get0_peer_certificate(ssl) else {
+            return .notNeeded
+        }
+        return check(certificate, IntermediateChain(connection: ssl))
     }
 
     /// Returns a ticket with which a client can resume its session with the same server. Call this
@@ -494,7 +586,7 @@ package final class TLSEngine {
         return TLSTicket(session)
     }
 
-    /// Version, cipher and application protocol of an established session.
+    /// Version, cipher and application protocol of an established session that is not compact.
     package func agreement(_ slot: Int32) -> TLSNegotiatedParameters? {
         guard let ssl = sessions[pointer: slot].pointee.ssl, SSL_is_init_finished(ssl) == 1,
             let version = SSL_get_version(ssl),

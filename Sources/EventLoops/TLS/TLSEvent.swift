@@ -33,6 +33,8 @@ package struct TLSLimits: Sendable {
     /// The maximum number of concurrent handshakes. Further incoming ones wait in the loop's
     /// queue, and further outgoing ones fail.
     package var handshakesMax = 1024
+    /// The part of them for a listener whose own limit is 0.
+    package var listenerHandshakesMax = 256
     /// The maximum number of a listener's handshakes that wait to start. Further ones are rejected.
     package var waitingMax = 32_768
     /// How long a handshake may wait to start.
@@ -52,13 +54,22 @@ package struct TLSLimits: Sendable {
     package var outputBytesKept = 256 * 1024
 
     package init() {}
+
+    /// Sets the limits on handshakes from those of the listeners. The listeners whose limit is 0
+    /// divide an eighth of the loop's share of `memory`, at 64 KiB for a handshake.
+    package mutating func limitHandshakes(listeners: [Int], memory: Int, loops: Int) {
+        let shares = max(listeners.count { $0 == 0 }, 1) * loops
+        listenerHandshakesMax = min(max(memory / 8 / (64 << 10) / shares, 256), 16_384)
+        handshakesMax = listeners.map { $0 == 0 ? listenerHandshakesMax : $0 }.reduce(0, +)
+    }
 }
 
 /// The counters of a loop's TLS engine since it started.
 package struct TLSCounters: Equatable, Sendable {
-    /// The number of open sessions, and how many of them are handshaking.
+    /// The number of open sessions, and how many of them are handshaking or compact.
     package internal(set) var sessions = 0
     package internal(set) var handshaking = 0
+    package internal(set) var compact = 0
     /// The number of completed handshakes, how many of them resumed a session, and the number of
     /// failed handshakes.
     package internal(set) var handshakes = 0

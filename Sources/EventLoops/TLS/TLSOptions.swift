@@ -58,8 +58,10 @@ package struct TLSServerOptions: Hashable, Sendable {
     /// first certificate.
     package var refusesUnknownNames = false
     /// The maximum number of concurrent handshakes for this listener on one loop. If nil, only
-    /// `TLSLimits` applies.
+    /// `TLSLimits.handshakesMax` applies. 0 stands for `TLSLimits.listenerHandshakesMax`.
     package var handshakesMax: Int?
+    /// Whether established connections become `CompactSession`s.
+    package var isCompact = false
 
     package init(certificates: [TLSCertificateFiles], protocols: [String] = ["mqtt"]) {
         self.certificates = certificates

@@ -34,13 +34,14 @@ extension NodeOptions {
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
         if configuration.gathersEvents == false { loops.gatherMax = .zero }
         loops.alwaysGathers = configuration.gathersEvents == true
-        // Each listener has its own limit.
-        loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
-        limits = NodeLimitStore(
-            NodeLimits(
-                configuration, memory: ProcessMemory.available,
-                descriptorLimit: DescriptorLimit.current))
+        let nodeLimits = NodeLimits(
+            configuration, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current
+        )
+        limits = NodeLimitStore(nodeLimits)
+        loops.tls.limitHandshakes(
+            listeners: served.filter(\.kind.usesTLS).map(\.handshakes), memory: nodeLimits.memory,
+            loops: loops.workers)
         // Without a configured limit, the control group's applies, and the kernel's socket buffers
         // count against it.
         if configuration.limits.memory == 0 {

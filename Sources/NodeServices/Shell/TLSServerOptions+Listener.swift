@@ -26,6 +26,7 @@ extension TLSServerOptions {
             listener.cipherSuites.isEmpty ? nil : listener.cipherSuites.joined(separator: ":")
         groups = listener.groups.isEmpty ? nil : listener.groups.joined(separator: ":")
         handshakesMax = listener.handshakes
+        isCompact = listener.isCompact
     }
 
     /// The first line of the file; nil without a file.

@@ -63,7 +63,7 @@ def eventually(problem):
 class Site:
     """The cluster with its users and its sink, and what is observed of them."""
 
-    def __init__(self, cluster, size):
+    def __init__(self, cluster, size, is_compact):
         self.cluster, self.size = cluster, size
         self.stamps, self.sink_seconds = set(), 0
         self.peaks, self.drops = collections.Counter(), {}
@@ -75,6 +75,7 @@ class Site:
                        "listeners.http": f"{host}:8091", "authentication.order": "store"}
             front = certificates.listener("secure", certificate) | {
                 "cluster.role": "front", "cluster.join": seeds, "listeners.secure.address": f"{host}:8883",
+                **({"listeners.secure.compact": True} if is_compact else {}),
                 "listeners.tcp": f"{host}:1883", "listeners.web.kind": "ws", "listeners.web.address": f"{host}:8083"}
             cluster.add_node(options | (front if number > 3 else {"cluster.role": "store", "cluster.nodes": seeds}))
         self.nodes, self.stores = cluster.nodes, cluster.nodes[:3]
@@ -249,6 +250,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--short", action="store_true", help="a small fleet, for about two minutes")
+    parser.add_argument("--compact", action="store_true", help="use compact TLS connections")
     parser.add_argument("--perf", default=harness.BINARY + "-perf", help="the load generator")
     parser.add_argument("--output", type=pathlib.Path, default=harness.ROOT / ".build-ci/rehearsal",
                         help="the folder for the report and the logs")
@@ -265,7 +267,7 @@ def main():
         size = size._replace(devices=room)
     with harness.Cluster() as cluster:
         try:
-            site = Site(cluster, size)
+            site = Site(cluster, size, arguments.compact)
             before = {node: (status_mib(node, "RssAnon"), disk_mib(node)) for node in site.nodes}
             status, counts = play(site, arguments)
             for is_good, text in judge(site, counts, before):

@@ -42,7 +42,7 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     // The node.
     case loops, memoryUsed, memoryLimit, queuedBytes
     // TLS.
-    case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting
+    case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting, tlsCompactConnections
     // Replica verification.
     case verifications, verificationsIncomplete, verificationsUnresolved
     case replicasDiverged, replicasDamaged, damagedStateKept
@@ -380,6 +380,9 @@ package enum MetricTable {
         MetricDescriptor(
             .tlsHandshakesWaiting, "tls_handshakes_waiting", .gauge,
             "Clients that wait for their TLS handshake to start."),
+        MetricDescriptor(
+            .tlsCompactConnections, "tls_compact_connections", .gauge,
+            "TLS connections that a compact listener has taken over from OpenSSL."),
         MetricDescriptor(
             .connectionsRefused, "connections_refused", .counter,
             "Connections refused because a loop was full."),

@@ -170,6 +170,7 @@ extension WorkerShell {
         snapshot[.connectionsRefused] = counters.refused
         snapshot[.tlsHandshakes] = UInt64(loop.tlsCounters.handshakes)
         snapshot[.tlsResumptions] = UInt64(loop.tlsCounters.resumed)
+        snapshot[.tlsCompactConnections] = UInt64(loop.tlsCounters.compact)
         snapshot[.tlsHandshakesWaiting] = UInt64(loop.waitingHandshakeCount)
         snapshot[.bufferShortages] = counters.bufferShortages
         snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)

@@ -77,7 +77,9 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var authorities = ""
     package var revocationLists: [String] = []
     package var minimumTLS = TLSVersion.tls12
-    package var handshakes = 256
+    /// 0 derives the limit from the node's memory.
+    package var handshakes = 0
+    package var isCompact = false
     /// The application protocols. If empty, the kind's standard name is used.
     package var alpn: [String] = []
     package var watchesCertificates = true

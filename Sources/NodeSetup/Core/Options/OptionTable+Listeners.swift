@@ -110,8 +110,12 @@ extension OptionTable {
             parse: { (1...255).contains($0.utf8.count) ? $0 : nil }),
         .choice("minimumTLS", \.minimumTLS, .restart, "The oldest TLS version that is accepted."),
         .integer(
-            "handshakes", \.handshakes, 1...1_000_000, .restart,
+            "handshakes", \.handshakes, 0...1_000_000, zero: "auto", .restart,
             "Maximum number of concurrent TLS handshakes per loop. Further clients wait in a "
-                + "queue."),
+                + "queue. `auto` gives them an eighth of `limits.memory`."),
+        .flag(
+            "compact", \.isCompact, .restart,
+            "Free OpenSSL's state after the handshake, which saves about 14 kB per connection. "
+                + "Apus then frames the TLS records itself."),
     ]
 }

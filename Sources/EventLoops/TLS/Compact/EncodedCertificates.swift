@@ -1,0 +1,32 @@
+import COpenSSL
+
+/// A client's certificate and its intermediate certificates as concatenated DER, which takes a
+/// fraction of the memory of their parsed form. Empty if the client presented none.
+///
+/// Bounded by `TLSServerOptions.chainBytesMax` and `chainDepthMax`.
+struct EncodedCertificates {
+    private var bytes: [UInt8] = []
+
+    /// Returns nil if memory runs out.
+    init?(of ssl: OpaquePointer) {
+        guard let own = SSL_get0_peer_certificate(ssl) else { return }
+        let chain = IntermediateChain(connection: ssl)
+        defer { withExtendedLifetime(chain) {} }
+        var parts: [[UInt8]] = []
+        for certificate in [own] + IntermediateChain.certificates(in: chain.stack) {
+            guard let der = PeerCertificate.der(of: certificate) else { return nil }
+            if !parts.contains(der) { parts.append(der) }
+        }
+        bytes.reserveCapacity(parts.reduce(0) { $0 + $1.count })
+        for part in parts { bytes += part }
+    }
+
+    var isEmpty: Bool { bytes.isEmpty }
+
+    /// Calls `body` with the client's certificate and all certificates. Returns nil without one.
+    func withParsed<Result>(_ body: (OpaquePointer, IntermediateChain) -> Result) -> Result? {
+        let chain = bytes.withUnsafeBytes { IntermediateChain(encoded: $0) }
+        defer { withExtendedLifetime(chain) {} }
+        return IntermediateChain.certificates(in: chain.stack).first.map { body($0, chain) }
+    }
+}
