@@ -96,7 +96,8 @@ package final class LoadRun {
         give(.publish(group: group, round))
     }
 
-    package func pause(_ group: Int) { give(.pause(group: group)) }
+    /// Returns once the counters include the last message of the group.
+    package func pause(_ group: Int) { perform(.pause(group: group)) }
 
     package func measure(from: Instant, until: Instant) {
         give(.measure(from: from, until: until))
