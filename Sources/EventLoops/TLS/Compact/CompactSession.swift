@@ -78,8 +78,7 @@ final class CompactSession {
             return readAlert(level: Int32(opened.content[0]), Int32(opened.content[1]))
         case SSL3_RT_HANDSHAKE where suite.isTLS13 && !opened.content.isEmpty:
             return readKeyUpdate(opened.content, space)
-        case SSL3_RT_HANDSHAKE
-        where opened.content.count >= 4 && opened.content[0] == SSL3_MT_CLIENT_HELLO:
+        case SSL3_RT_HANDSHAKE where Self.isWholeClientHello(opened.content):
             sendAlert(level: SSL3_AL_WARNING, TLS1_AD_NO_RENEGOTIATION, space)
             return Self.noData
         default: return fail(SSL3_AD_UNEXPECTED_MESSAGE, "unexpected record", space)
@@ -87,6 +86,12 @@ final class CompactSession {
     }
 
     private static var noData: Input { .data(UnsafeRawBufferPointer(start: nil, count: 0)) }
+
+    private static func isWholeClientHello(_ content: UnsafeRawBufferPointer) -> Bool {
+        guard content.count >= 4, content[0] == SSL3_MT_CLIENT_HELLO else { return false }
+        let length: Int = content[1..<4].reduce(0) { $0 << 8 | Int($1) }
+        return length == content.count - 4
+    }
 
     private func readAlert(level: Int32, _ alert: Int32) -> Input {
         if suite.isTLS13 || level == SSL3_AL_WARNING {

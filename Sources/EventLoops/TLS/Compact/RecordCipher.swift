@@ -1,6 +1,6 @@
 import COpenSSL
 
-/// Encrypts and decrypts single TLS records with OpenSSL's ciphers; see `RecordSuite` for the layout.
+/// Encrypts and decrypts single TLS records with OpenSSL's ciphers; see `RecordSuite`.
 ///
 /// Owned by one loop. It has one context for each cipher, which is keyed anew for each record.
 package final class RecordCipher {

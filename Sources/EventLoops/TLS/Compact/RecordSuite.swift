@@ -4,7 +4,7 @@ import COpenSSL
 ///
 /// ```
 ///   TLS 1.3:  23 | 3 3 | length u16 | encrypted (content | type | zeros) | tag
-///   TLS 1.2:  type | 3 3 | length u16 | explicit nonce u64, only with AES | encrypted content | tag
+///   TLS 1.2:  type | 3 3 | length u16 | explicit nonce u64, AES only | encrypted content | tag
 /// ```
 package struct RecordSuite {
     enum Cipher: Int, CaseIterable {
