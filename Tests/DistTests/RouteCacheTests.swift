@@ -577,7 +577,9 @@ struct RouteCacheTests {
                         case .hit(let plan) = bench.cache.lookup(
                             tenant: UInt32(tenant[1]), topic: bytes), plan.groups.count > group
                     else { return }
-                    parts[plan.groups[group].turn.first(of: 4, now: .zero)] += 1
+                    let member = plan.groups[group].turn.first(of: 4, now: .zero)
+                    plan.groups[group].turn.give(to: member, of: 4, mayRun: false)
+                    parts[member] += 1
                 }
             }
             return parts

@@ -275,8 +275,8 @@ extension Worker {
 
     // MARK: Acknowledging
 
-    /// Called at the end of the turn. Proposes one command for each membership whose acknowledgements
-    /// cannot wait for another write.
+    /// Called at the end of the turn. Proposes one command for each membership whose
+    /// acknowledgements cannot wait for another write.
     func flushGroupAcknowledgements() {
         for membership in groupAcknowledgements.take() {
             membership.marks.remove(.due)

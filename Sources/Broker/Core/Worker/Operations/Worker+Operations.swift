@@ -85,13 +85,7 @@ extension Worker {
             handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref, var charge):
             connecting.release(&charge)
-            withSession(ref) { session in
-                guard isDone, let attached = AttachResult.decode(result.array) else {
-                    return attachFailed(completion, InboxResult.status(of: result.array), session)
-                }
-                session.pointee.flags.set(.awaitsEarlierWill, to: attached.hasEarlierWill)
-                self.attached(attached, session)
-            }
+            withSession(ref) { handleAttachResponse(completion, result.array, $0) }
         case .storedSubscription(let task, let positions, let tenant):
             storedSubscriptionDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .resubscribe(let task, let positions, let tenant):
@@ -148,6 +142,16 @@ extension Worker {
             }
         case .detach, .limits, .responseIgnored: break
         }
+    }
+
+    private func handleAttachResponse(
+        _ completion: Completion, _ response: [UInt8], _ session: SessionHandle
+    ) {
+        guard completion.status == .done, let result = AttachResult.decode(response) else {
+            return attachFailed(completion, InboxResult.status(of: response), session)
+        }
+        session.pointee.flags.set(.awaitsEarlierWill, to: result.hasEarlierWill)
+        attached(result, session)
     }
 
     private func handleClaimResponse(
