@@ -74,7 +74,7 @@ def ci_steps() -> list[Step]:
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
     steps = [
-        setup("mosquitto", "connectors", "haproxy", "examples", "cluster", "bench"),
+        setup("mosquitto", "connectors", "haproxy", "tls-clients", "examples", "cluster", "bench"),
         Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"]),

@@ -8,6 +8,7 @@
 #   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
 #   Packaging/install-deps.sh --databases  also the servers of `make real-destinations`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
+#   Packaging/install-deps.sh --tls-clients  also the TLS libraries with which `make end-to-end` connects
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --slow-examples  also those of `make slow-examples`
 #   Packaging/install-deps.sh --bench    also valgrind and strace, with which `make bench-check` counts
@@ -69,6 +70,12 @@ fi
 
 if [ "${1:-}" = "--haproxy" ] || [ "${1:-}" = "--packaging" ]; then
     PATH="$PATH:/usr/sbin" need_command haproxy haproxy
+fi
+
+if [ "${1:-}" = "--tls-clients" ]; then
+    need_header gnutls/gnutls.h libgnutls28-dev
+    need_header mbedtls/ssl.h libmbedtls-dev
+    need_header wolfssl/ssl.h libwolfssl-dev
 fi
 
 if [ "${1:-}" = "--databases" ]; then
