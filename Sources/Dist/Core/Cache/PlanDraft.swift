@@ -220,9 +220,6 @@ extension PlanDraft {
         let others = transients.filter { $0.address != own }.sorted { Self.precedes($0, $1) }
         let addresses = Self.addresses(others)
         let stored = storedGroupedBySession.map { $0.planStored(&strings) }
-        var members: [PlanMember] = []
-        var groupStrings = ByteWriter(capacity: 0)
-        let groups = groups.map { $0.planGroup(own, &members, &groupStrings) }
 
         var header = RoutePlan.Header()
         var end = RoutePlan.headerBytes + ownTokens.count * 8
@@ -238,10 +235,13 @@ extension PlanDraft {
         header.storedOffset = take(stored)
         header.storedCount = UInt32(stored.count)
         if !groups.isEmpty {
+            var members: [PlanMember] = []
+            var groupStrings = ByteWriter(capacity: 256)
+            let groups = groups.map { $0.planGroup(own, &members, &groupStrings) }
             header.groups = PlanGroups(groups, members, strings: groupStrings.bytes)
+            header.groupCount = UInt32(groups.count)
+            header.memberCount = UInt32(members.count)
         }
-        header.groupCount = UInt32(groups.count)
-        header.memberCount = UInt32(members.count)
         header.stringsOffset = UInt32(end)
         header.byteCount = UInt32(end + strings.count)
 
