@@ -309,11 +309,15 @@ package final class TLSEngine {
 
     private func continueHandshake(_ slot: Int32, _ received: Int) -> TLSEvent {
         let session = sessions[pointer: slot]
-        session.pointee.handshakeBytes &+= UInt32(clamping: received)
-        guard session.pointee.handshakeBytes <= UInt32(clamping: limits.handshakeBytesMax) else {
+        // The bytes beyond the limit may be data that follows the handshake.
+        let allowed = min(received, limits.handshakeBytesMax - Int(session.pointee.handshakeBytes))
+        session.pointee.handshakeBytes &+= UInt32(clamping: allowed)
+        pipe.pointee.in_count -= received - allowed
+        let result = SSL_do_handshake(session.pointee.ssl)
+        pipe.pointee.in_count += received - allowed
+        guard result == 1 || allowed == received else {
             return fail(slot, "handshake exceeds \(limits.handshakeBytesMax) bytes")
         }
-        let result = SSL_do_handshake(session.pointee.ssl)
         guard result != 1 else {
             leaveHandshake(slot)
             session.pointee.phase = .established
