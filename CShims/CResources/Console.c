@@ -131,6 +131,12 @@ static const apus_text_file console_files[] = {
     {"page-sinks.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-sinks.js" suffix(, 0)
     }},
+    {"page-streams.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-streams.js" suffix(, 0)
+    }},
+    {"stream-history.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/stream-history.js" suffix(, 0)
+    }},
     {"page-subscriptions.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-subscriptions.js" suffix(, 0)
     }},

@@ -84,6 +84,19 @@ groups:
         annotations:
           summary: "The {{ $labels.role }} {{ $labels.name }} has dead letters."
           action: Read their reasons with apus ctl sinks dead-letters, then replay or purge them.
+      - alert: ApusStreamUnavailable
+        expr: apus_stream_partitions_unavailable > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A partition of the stream {{ $labels.name }} does not respond."
+          action: Look for nodes that are down. Its publishers wait or are refused.
+      - alert: ApusStreamGaps
+        expr: increase(apus_stream_gaps_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A stream has trimmed messages before a client of {{ $labels.instance }} read them."
+          action: Find the client by STREAM_GAP in the log. Raise the stream's keep.
       - alert: ApusQueueNearlyFull
         expr: |
           increase(apus_events_total{event="QUEUE_NEARLY_FULL"}[15m]) > 0

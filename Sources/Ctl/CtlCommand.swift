@@ -18,7 +18,7 @@ package struct CtlCommand: ParsableCommand {
         subcommands: [
             ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
             PublishCommand.self, WhyCommand.self, TraceCommand.self,
-            SinksCommand.self, SourcesCommand.self,
+            SinksCommand.self, SourcesCommand.self, StreamsCommand.self,
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,

@@ -58,6 +58,7 @@ struct RevisionOption: ParsableArguments {
 
 /// How much of a list is fetched.
 struct PageOptions: ParsableArguments {
+    static let gapWarning = "warning: the stream no longer has some of the requested messages"
     private static let pageMax = 1_000
 
     @Option(help: "The most rows to show.")
@@ -75,23 +76,27 @@ struct PageOptions: ParsableArguments {
     ) throws(CtlError) -> CtlReport {
         guard limit > 0 else { throw CtlError(.usage, "--limit must be at least 1") }
         var (items, cursor) = ([JSONValue](), cursor)
-        var missing: [JSONValue] = []
+        var (missing, hasGap) = ([JSONValue](), false)
         repeat {
             let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
             let page = try client.send(.get, path.with(["limit": "\(count)", "cursor": cursor]))
             items += try page.items("items")
             let gaps = ["unreachableNodes", "outdatedNodes"].flatMap { page[$0]?.list ?? [] }
             missing += gaps.filter { !missing.contains($0) }
+            hasGap = hasGap || page["gap"] == .flag(true)
             cursor = page["cursor"]?.text
         } while cursor != nil && (all || items.count < limit)
         var notes = cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? []
         if items.isEmpty { notes += try client.warnings(ifUnknown: path.tenant) }
+        if hasGap { notes.append(Self.gapWarning) }
         if !missing.isEmpty {
             let nodes = NodeNames(client).apply(to: ["node": .list(missing)]).cell("node")
             notes.append("warning: rows may be missing: node \(nodes) is down or not upgraded")
         }
         return CtlReport(
-            json: .fields(["items": .list(items), "cursor": cursor.json]),
+            json: .fields([
+                "items": .list(items), "cursor": cursor.json, "gap": hasGap ? .flag(true) : nil,
+            ]),
             text: CtlReport.table(items, columns),
             notes: notes)
     }

@@ -295,7 +295,7 @@ struct OpenAPITests {
         withExtendedLifetime(clients) {
             let lists = [
                 Self.inspectionExchanges, Self.exchanges, Self.dataExchanges,
-                Self.configurationExchanges, Exchange.ofSinks,
+                Self.configurationExchanges, Exchange.ofSinks, Exchange.ofStreams,
             ]
             for exchange in lists.joined() {
                 check(exchange, rig)

@@ -58,8 +58,9 @@ struct StreamRoutes: Sendable {
                 for subscription in group.subscriptions {
                     let filter = subscription.filter.text(
                         group.values(index, plan.target, &random), &random)
+                    let hasPrefix = shares || filter.starts(with: "$stream/".utf8)
                     roots[group.tenant]?.collect(
-                        Self.levels(filter).dropFirst(shares ? 2 : 0), into: &found)
+                        Self.levels(filter).dropFirst(hasPrefix ? 2 : 0), into: &found)
                 }
                 guard Set(found).count == found.count else {
                     throw ScenarioError(

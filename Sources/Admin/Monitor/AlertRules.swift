@@ -73,6 +73,11 @@ struct AlertRules {
                 "ClientsShed", "The node turned clients away in the last 5 minutes.",
                 "Read the reasons of the refused logins. Raise the node's limits, or add nodes."),
             ifRisen: node[.connectsShed] &+ node[.clientsShed])
+        tracker.raise(
+            Alert(
+                "StreamGaps", "A stream has trimmed messages before a client read them.",
+                "Find the client by STREAM_GAP in the log. Raise the stream's keep."),
+            ifRisen: node[.streamGaps])
     }
 
     private mutating func checkMachine(_ node: NodeMetrics) {
@@ -186,6 +191,13 @@ struct AlertRules {
             case "sink_dead_letters":
                 let action = "Read their reasons, then replay or purge them."
                 tracker.raise(alert("SinkDeadLetters", "has dead letters", action))
+            case "stream_partitions_unavailable":
+                tracker.raise(
+                    Alert(
+                        "StreamUnavailable",
+                        "A partition of the stream \(labels.last ?? "") does not respond.",
+                        "Look for nodes that are down. Its publishers wait or are refused.",
+                        tenant: labels.first ?? ""))
             case "webhook_events_discarded_total":
                 let discarded = Alert(
                     "WebhookEventsDiscarded", "Events for a webhook were discarded.",

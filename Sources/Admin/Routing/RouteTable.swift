@@ -19,6 +19,7 @@ package enum RouteTable {
         BatchEndpoint.routes,
         SubscriptionEndpoint.routes,
         SinkEndpoint.routes,
+        StreamEndpoint.routes,
         WhyEndpoint.routes,
         TraceEndpoint.routes,
         HistoryEndpoint.routes,

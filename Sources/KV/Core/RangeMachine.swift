@@ -101,6 +101,10 @@ package protocol RangeMachine: AnyObject {
     /// The part of `size` that belongs to the largest record, which no split can divide.
     var largestRecordBytes: Int { get }
 
+    /// A running total of the bytes that were deleted to make room for new ones, which `size` does
+    /// not show.
+    var trimmedBytes: UInt64 { get }
+
     /// Whether this replica's memory has no room for more keys. That differs between replicas, so
     /// the leader writes its value into the log: see `ApplyPosition.isLeaderFull`.
     var isFull: Bool { get }
@@ -173,6 +177,7 @@ extension RangeMachine {
     /// Zero by default, for machines that are never split by size.
     package var size: RangeSize { RangeSize() }
     package var largestRecordBytes: Int { 0 }
+    package var trimmedBytes: UInt64 { 0 }
     /// Splits in one step by default, for machines that are always small.
     package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         splitOff(at: key, output: output)

@@ -115,6 +115,20 @@ package struct SubscribePacket: Equatable, Sendable {
         return packet
     }
 
+    /// The value of the first user property with this name.
+    package func userProperty(_ name: String, in bytes: RawSpan) -> String? {
+        var cursor = PropertyCursor(properties, bytes, .subscribe, .server(.v5))
+        while let property = try? cursor.next(bytes) {
+            guard property.id == .userProperty, bytes.array(property.value).elementsEqual(name.utf8)
+            else { continue }
+            let start = property.value.end + 2
+            return String(
+                decoding: bytes.array(ByteRange(offset: start, count: property.whole.end - start)),
+                as: UTF8.self)
+        }
+        return nil
+    }
+
     /// Returns the entry at `position` in the payload and advances `position`, which must start at
     /// 0. Returns nil after the last entry.
     ///

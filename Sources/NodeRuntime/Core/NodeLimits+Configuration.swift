@@ -19,6 +19,7 @@ extension NodeLimits {
         bytesBeforeConnect = limits.bytesBeforeConnect
         diskReserve = configuration.cluster.role.storesData ? limits.diskReserve : 0
         queuedBytesMax = limits.queuedBytes
+        streamBytesMax = limits.streamBytes
         disconnectRate = configuration.shutdown.disconnectRate
         redirectAbovePercent = configuration.cluster.redirectAbovePercent
     }

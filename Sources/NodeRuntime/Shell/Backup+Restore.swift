@@ -4,6 +4,7 @@ import Broker
 import Dist
 import Inbox
 import KV
+import NodeAPI
 import Policy
 
 /// Makes the data directory of a single node from a backup.
@@ -31,17 +32,23 @@ extension Backup {
         }
     }
 
-    /// Returns the origins of the sinks and sources; see `SinkQueueID`.
+    /// Returns the origins of the sinks, sources and streams; see `SinkQueueID`.
     private func loadConfiguration(_ loader: StateLoader) throws(StoreError) -> Set<
         ArraySlice<UInt8>
     > {
         var origins: Set<ArraySlice<UInt8>> = []
         try forEachConfigurationRow { pair throws(StoreError) in
             var value = pair.value
-            if var record = ConfigurationRows.connector(key: pair.key, value: value) {
+            if var record = ConfigurationRows.record(
+                StoredConnector.self, key: pair.key, value: value)
+            {
                 origins.insert(SinkQueueID.origin(name: record.name, number: record.number)[...])
                 record.idOffset &+= 1 + SecureRandom.uint64() >> 32
                 value = value.dropLast(record.value.count) + record.value
+            }
+            if let stream = ConfigurationRows.record(StoredStream.self, key: pair.key, value: value)
+            {
+                origins.insert(stream.layout.origin[...])
             }
             try loader.put(.system, key: pair.key, value: value)
         }

@@ -74,7 +74,7 @@ package enum ConnectorDefinition: Sendable {
     }
 
     package var subscriptions: [StoredSubscription] {
-        guard let sink else { return [] }
+        guard let sink, sink.source == nil else { return [] }
         return sink.topics.map { StoredSubscription(sinkFilter: $0, sink.whenFull) }
     }
 

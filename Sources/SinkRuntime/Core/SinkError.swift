@@ -1,11 +1,11 @@
 import NodeAPI
 
-/// Why an operation on a sink, a source or one of their queues has failed.
+/// Why an operation on a sink, a source, a stream or one of their queues has failed.
 package struct SinkError: Error, Equatable, CustomStringConvertible {
     /// The raw value is the error code of the HTTP API.
     package enum Kind: String, Sendable {
         case unavailable, notFound, definitionInvalid, conditionFailed, notFinalized, notEmpty
-        case conflict, quotaExceeded
+        case conflict, quotaExceeded, queryInvalid
         /// A change may have taken effect, or will.
         case unknown
     }

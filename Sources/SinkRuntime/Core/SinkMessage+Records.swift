@@ -45,7 +45,7 @@ extension SinkMessage {
         wallOffset = wallTime.lead(over: clusterTime) / 1_000 * 1_000
     }
 
-    var byteCount: Int { topic.count + properties.count + payload.count }
+    package var byteCount: Int { topic.count + properties.count + payload.count }
 
     func record(of tenant: TenantName) -> [UInt8] {
         // A record that a source has rejected may have names of any length.

@@ -22,7 +22,7 @@ package final class LocalSubscription: Sendable {
         _ filters: [String], tenant: TenantName, queueBytes: Int,
         _ administration: SinkAdministration
     ) throws(SinkError) {
-        try administration.require(.isolation, for: "sinks and sources")
+        try administration.channel.require(.isolation, for: "sinks and sources")
         let origin = SinkQueueID.origin(name: "$subscription", number: SecureRandom.uint64())
         let id = SinkQueueID.partition(0, of: 1, origin: origin)
         queue = SinkQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)

@@ -34,6 +34,7 @@ final class NodeChannel: Sendable {
     let wakeup: Wakeup
     let cancellation = Cancellation()
     private let gateway: ConnectorGateway
+    private let clock: NodeClock
     private let id: UInt32
     private let mail: Guarded<Mail>
 
@@ -53,9 +54,27 @@ final class NodeChannel: Sendable {
         (id, address) = (opened.0, opened.1)
         (gateway, configuration) = (node.connectors, node.configuration)
         (self.mail, self.wakeup) = (mail, wakeup)
+        clock = node.clock ?? NodeClock(Clocks.wall, at: EventLoop.clock)
     }
 
     deinit { gateway.close(id) }
+
+    /// Runs blocking work on a thread of its own.
+    static func run<Value: Sendable>(
+        on gateway: AdminGateway, _ body: @escaping @Sendable (NodeChannel) throws -> Value
+    ) async throws(SinkError) -> Value {
+        let channel = try NodeChannel(gateway)
+        let result: Result<Value, any Error> = await withCheckedContinuation { continuation in
+            let hasStarted = DetachedThread.start(name: "apus-sinks") {
+                continuation.resume(returning: Result { try body(channel) })
+            }
+            if !hasStarted { continuation.resume(returning: .failure(SinkError(.refused(.busy)))) }
+        }
+        return try result.mapError { $0 as? SinkError ?? SinkError(.unavailable, "\($0)") }.get()
+    }
+
+    var wallTime: WallTime { clock.plausible(Clocks.wall, at: EventLoop.clock) }
+    var messageTime: WallTime { clock.messageTime(at: EventLoop.clock) }
 
     /// The connection token with which this channel attaches to a queue.
     var token: UInt64 { ConnectorTicket.make(channel: id, number: 0) }
@@ -103,6 +122,15 @@ final class NodeChannel: Sendable {
             versions.active < version
         } else {
             false
+        }
+    }
+
+    func require(_ version: ClusterVersion, for feature: String) throws(SinkError) {
+        if lacks(version) {
+            throw SinkError(
+                .notFinalized,
+                "\(feature) need cluster version \(version.rawValue); "
+                    + "upgrade every node, then run `apus ctl cluster finalize`")
         }
     }
 
@@ -183,10 +211,34 @@ final class NodeChannel: Sendable {
     }
 
     /// Stores a record if its revision is still `old`, or with nil if it is new. See `change`.
-    func put(_ record: StoredConnector, replacing old: UInt64?) throws(SinkError) -> UInt64? {
+    func put(_ record: some StoredRecord, replacing old: UInt64?) throws(SinkError) -> UInt64? {
         guard let put = try? StoredChange.put(record, if: old.map { .revision($0) } ?? .absent)
         else { throw SinkError(.definitionInvalid, record.problem ?? "") }
         return try change([put])
+    }
+
+    /// Stores what `change` makes of the current record. Repeats if another change comes first.
+    func update<Record: StoredRecord>(
+        _ key: StoredKey, _ subject: String, if condition: StoredChange.Condition,
+        until deadline: Instant,
+        _ change: (Record?, StoredConfiguration) throws(SinkError) -> Record
+    ) throws(SinkError) -> (old: Record?, new: Record, revision: UInt64) {
+        repeat {
+            let configuration = try currentConfiguration()
+            let old: Versioned<Record>? = configuration.record(key)
+            guard condition.holds(old?.revision) else {
+                throw SinkError(
+                    .conditionFailed,
+                    "\(subject) is not in the state that If-Match or If-None-Match "
+                        + "requires; nothing was changed")
+            }
+            let new = try change(old?.record, configuration)
+            if let old, old.record == new { return (new, new, old.revision) }
+            if let revision = try put(new, replacing: old?.revision) {
+                return (old?.record, new, revision)
+            }
+        } while EventLoop.clock < deadline
+        throw SinkError(.conflict, "\(subject) keeps changing; retry")
     }
 
     /// The configuration with every change that was made on any node before this call.

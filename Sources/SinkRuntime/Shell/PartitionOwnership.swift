@@ -137,6 +137,14 @@ final class PartitionOwnership {
         guard current?.revision == assignment.revision else { throw .lost }
         run.order { $0.isPaused = record.isPaused }
         try queue.configure(definition.subscriptions, definition.queueLimits, as: run.epoch)
+        do {
+            // `start: latest` begins before the change is confirmed.
+            if let sink = definition.sink, sink.source != nil {
+                _ = try StreamFeeder.open(sink, queue, run.epoch)
+            }
+        } catch {
+            guard error.kind == .definitionInvalid else { throw error }
+        }
         monitor.setRevision(assignment.revision)
     }
 }

@@ -8,6 +8,7 @@ struct PartitionThread {
     private let connector: any Connector
     private var delivery: SinkDelivery?
     private var intake: SourceIntake?
+    private var feeder: StreamFeeder?
     /// For failures of `Connector.maintain`.
     private var upkeep = Backoff(seed: SecureRandom.uint64())
     private var maintainedAt = Instant.zero
@@ -54,6 +55,7 @@ struct PartitionThread {
         self.connector = connector
         if let sink = run.definition.sink, let sender = connector as? any SinkConnector {
             delivery = SinkDelivery(run, sink, sender)
+            if sink.source != nil { feeder = StreamFeeder(run, sink) }
         }
         if run.definition.sink?.isTwoWay != false, let source = connector as? any SourceConnector {
             intake = SourceIntake(run, source)
@@ -70,13 +72,17 @@ struct PartitionThread {
             // Resuming then retries at once.
             if orders.isPaused { retryNow() }
             var deadline = maintain()
+            if let feeder, !orders.isPaused { deadline = min(deadline, feeder.step()) }
             if let delivery {
                 deadline = min(deadline, try delivery.step(isPaused: orders.isPaused))
             }
             if let intake { deadline = min(deadline, intake.step(orders)) }
             let bridge = connector.bridge
             if let bridge { watch.review(bridge) }
-            let failure = delivery?.failure ?? intake?.failure ?? upkeep.failure ?? bridge?.refusal
+            let failure = [
+                delivery?.failure, intake?.failure, feeder?.failure, upkeep.failure,
+                bridge?.refusal,
+            ].lazy.compactMap { $0 }.first
             if reported != .some(failure), !run.channel.isClosed {
                 run.monitor.setFailure(failure)
                 reported = .some(failure)

@@ -22,7 +22,7 @@ extension SinkAdministration {
     package func deadLetter(_ id: String, of record: StoredConnector) throws(SinkError)
         -> DeadLetter
     {
-        try require(.budgets, for: "single dead letters")
+        try channel.require(.budgets, for: "single dead letters")
         var first: UInt64 = 0
         repeat {
             guard EventLoop.clock < deadline else { throw SinkError(.refused(.busy)) }
@@ -96,7 +96,7 @@ extension SinkAdministration {
 
     private func message(_ sequence: UInt64, in queue: SinkQueue) throws(SinkError) -> SinkMessage {
         do {
-            try require(.budgets, for: "skips of large messages")
+            try channel.require(.budgets, for: "skips of large messages")
         } catch {
             guard let preview = try queue.peek(from: sequence, limit: 1).previews.first,
                 preview.payload.count == preview.payloadBytes

@@ -16,15 +16,9 @@ package struct SinkAdministration {
         _ role: StoredConnector.Role, on gateway: AdminGateway,
         _ body: @escaping @Sendable (SinkAdministration) throws -> Value
     ) async throws(SinkError) -> Value {
-        let channel = try NodeChannel(gateway)
-        let result: Result<Value, any Error> = await withCheckedContinuation { continuation in
-            let hasStarted = DetachedThread.start(name: "apus-sinks") {
-                let administration = SinkAdministration(role: role, channel: channel)
-                continuation.resume(returning: Result { try body(administration) })
-            }
-            if !hasStarted { continuation.resume(returning: .failure(SinkError(.refused(.busy)))) }
+        try await NodeChannel.run(on: gateway) {
+            try body(SinkAdministration(role: role, channel: $0))
         }
-        return try result.mapError { $0 as? SinkError ?? SinkError(.unavailable, "\($0)") }.get()
     }
 
     package func record(_ name: String) throws(SinkError) -> StoredConnector {
@@ -48,9 +42,12 @@ package struct SinkAdministration {
     )
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        try require(.isolation, for: "sinks and sources")
+        try channel.require(.isolation, for: "sinks and sources")
         let new = definition.record(number: SecureRandom.uint64() >> 16)
         if let problem = new.problem { throw SinkError(.definitionInvalid, problem) }
+        if let sink = definition.sink, sink.source != nil {
+            _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
+        }
         var isNew = false
         let stored = try update(new.name, if: condition) { old, all throws(SinkError) in
             isNew = old == nil
@@ -96,15 +93,6 @@ package struct SinkAdministration {
         }
     }
 
-    func require(_ version: ClusterVersion, for feature: String) throws(SinkError) {
-        if channel.lacks(version) {
-            throw SinkError(
-                .notFinalized,
-                "\(feature) need cluster version \(version.rawValue); "
-                    + "upgrade every node, then run `apus ctl cluster finalize`")
-        }
-    }
-
     private func requireEmpty(_ record: StoredConnector) throws(SinkError) {
         let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false
         }
@@ -121,27 +109,13 @@ package struct SinkAdministration {
         SinkError(.notFound, "\(role) '\(name)' not found")
     }
 
-    /// Stores what `change` makes of the current record. Repeats if another change comes first.
     private func update(
         _ name: String, if condition: StoredChange.Condition,
         _ change: (StoredConnector?, StoredConfiguration) throws(SinkError) -> StoredConnector
     ) throws(SinkError) -> (record: StoredConnector, revision: UInt64) {
-        repeat {
-            let configuration = try channel.currentConfiguration()
-            let old = configuration.connector(role, name)
-            guard condition.holds(old?.revision) else {
-                throw SinkError(
-                    .conditionFailed,
-                    "\(role) '\(name)' is not in the state that If-Match or If-None-Match "
-                        + "requires; nothing was changed")
-            }
-            let new = try change(old?.record, configuration)
-            if let old, old.record == new { return (new, old.revision) }
-            if let revision = try channel.put(new, replacing: old?.revision) {
-                return (new, revision)
-            }
-        } while EventLoop.clock < deadline
-        throw SinkError(.conflict, "\(role) '\(name)' keeps changing; retry")
+        let (_, new, revision) = try channel.update(
+            .connector(role, name), "\(role) '\(name)'", if: condition, until: deadline, change)
+        return (new, revision)
     }
 
     private func waitUntilInForce(_ stored: (record: StoredConnector, revision: UInt64))

@@ -20,8 +20,12 @@ package final class SinkService: NodeService, Sendable {
     private let wakeup = Wakeup()
     private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
     private let started = Latch()
+    private let streams: StreamSupervisor
 
-    package init(_ environment: SinkEnvironment) { self.environment = environment }
+    package init(_ environment: SinkEnvironment) {
+        self.environment = environment
+        streams = StreamSupervisor(environment)
+    }
 
     package func start() throws(NodeStartError) {
         environment.gateway.connectors.onDrain { [supervisors] in Self.wake(supervisors) }
@@ -61,7 +65,9 @@ package final class SinkService: NodeService, Sendable {
             if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
                 watched = revision
             }
-            let isComplete = known.records.allSatisfy(supervise) && watched == revision
+            let watchesStreams = streams.startIfNeeded()
+            let isComplete =
+                watchesStreams && known.records.allSatisfy(supervise) && watched == revision
             let retryAt = EventLoop.clock + SinkLimits.reviewInterval
             wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
         }

@@ -40,6 +40,7 @@ allow publish status/%u
 allow subscribe commands/%u
 allow subscribe firmware/image
 allow publish,subscribe # user=fleet/service
+allow subscribe $stream/history user=fleet/service
 allow publish,subscribe # user=quiet/service
 """
 
@@ -61,7 +62,7 @@ def eventually(problem):
 
 
 class Site:
-    """The cluster with its users and its sink, and what is observed of them."""
+    """The cluster with its users, sink and stream, and what is observed of them."""
 
     def __init__(self, cluster, size, is_compact):
         self.cluster, self.size = cluster, size
@@ -89,6 +90,8 @@ class Site:
         self.sink.start()
         definition = {"tenant": "fleet", "topics": ["data/#"], "http": {"url": self.sink.url, "timeout": "3s"}}
         assert self.nodes[0].api("PUT", "/sinks/archive", definition).status == 201
+        stream = {"topics": ["data/#"], "partitions": 4, "keep": {"bytes": "128MiB"}}
+        assert self.nodes[0].api("PUT", "/streams/history?tenant=fleet", stream).status == 201
         self.generate("device", [f"fleet/device-{number + 1}" for number in range(size.devices)])
         self.generate("casualty", [f"fleet/casualty-{number + 1}" for number in range(20)])
         self.secrets = self.generate("service", ["fleet/service", "quiet/service"])
@@ -220,6 +223,10 @@ def judge(site, counts, before):
     """Yields whether each check has passed, and its figures."""
     owed = counts["devices"]["sent"] - counts["devices"]["unacknowledged"]
     yield not eventually(lambda: len(site.stamps) < owed), f"the sink has {len(site.stamps)} of {owed} messages"
+
+    kept = site.nodes[0].api("GET", "/streams/history?tenant=fleet").json["messages"]
+    yield kept >= owed, f"the stream has {kept} of {owed} messages"
+    site.nodes[0].api("DELETE", "/streams/history?tenant=fleet")
 
     def queued():
         for tenant in ("fleet", "quiet"):

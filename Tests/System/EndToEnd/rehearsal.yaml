@@ -40,6 +40,11 @@ groups:
     <<: *service
     session: persistent
     subscribe: data/#
+  historians:
+    <<: *service
+    count: 2
+    session: persistent
+    subscribe: $stream/history/data/#
   dashboards:
     <<: *service
     count: 3
@@ -61,7 +66,7 @@ groups:
 
 stages:
   - register: sleepers
-  - connect: [backend, archive, dashboards, maker, quiet, casualties, devices]
+  - connect: [backend, archive, historians, dashboards, maker, quiet, casualties, devices]
   - rate: {quiet: 20}
     ramp: {devices: "${RATE}"}
     duration: ${STEP}
@@ -70,7 +75,7 @@ stages:
       - {name: firmware rollout, broadcast: maker, duration: "${STEP}"}
       - {name: reconnect storm, reconnect: devices, drop: casualties, duration: "${STEP}"}
       - {name: backend deployment, drop: backend, percent: 50, for: "${LENGTH}", duration: "${STEP}"}
-      - {name: stalled dashboards, stall: dashboards, for: "${LENGTH}", duration: "${STEP}"}
+      - {name: stalled dashboards, stall: [dashboards, historians], for: "${LENGTH}", duration: "${STEP}"}
       - {name: slow sink, run: $CAUSE/slow_sink, duration: "${STEP}"}
       - {name: slow disk, run: $CAUSE/slow_disk, duration: "${STEP}"}
       - {name: clock step, run: $CAUSE/clock_step, duration: "${STEP}"}

@@ -283,3 +283,19 @@ tests:
       - expr: count by (job) (ALERTS{alertname="ApusDiskSlowerThanPeers", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_stream_partitions_unavailable{job="bad", instance="bad"}', values: 0+1x20}
+      - {series: 'apus_stream_partitions_unavailable{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusStreamUnavailable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_stream_gaps_total{job="bad", instance="bad"}', values: 0+1x20}
+      - {series: 'apus_stream_gaps_total{job="good", instance="good"}', values: 3x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusStreamGaps", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]

@@ -1,5 +1,6 @@
 import Base
 import Policy
+import SinkRuntime
 
 /// Endpoints for tenants with their settings and quotas. Only a key without a tenant may change
 /// them, because a tenant must not raise its own limits.
@@ -220,10 +221,13 @@ enum TenantEndpoint {
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let subject = "stored tenant '\(name)'"
         let connectors = try request.storedConfiguration().connectors.map(\.record)
-        if let left = connectors.first(where: { $0.tenant == name && !$0.isDeleted }) {
+        let streams = try request.storedConfiguration().streams(in: .only(name))
+        if let left = connectors.first(where: { $0.tenant == name && !$0.isDeleted })?.subject
+            ?? streams.first?.record.subject
+        {
             throw Problem(
                 .conflict, "tenantNotEmpty",
-                "tenant '\(name)' has the \(left.role) '\(left.name)'; delete that first")
+                "tenant '\(name)' has the \(left); delete that first")
         }
         let view = View(name, try request.storedConfiguration())
         guard view.users + view.bans + view.keys > 0 || view.hasRules else {

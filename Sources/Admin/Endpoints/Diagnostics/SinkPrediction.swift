@@ -24,7 +24,7 @@ enum SinkPrediction {
         }
         return zip(statuses, matching.map(\.sink)).flatMap { status, sink in
             let partition = status.partitions[status.record.partition(of: query.topic)]
-            let full = fullness(sink, partition, query)
+            let full = sink.source == nil ? fullness(sink, partition, query) : []
             return query.sink == nil ? full : describe(sink, status, partition, request) + full
         }
     }

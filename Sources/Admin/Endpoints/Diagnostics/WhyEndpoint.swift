@@ -47,6 +47,7 @@ enum WhyEndpoint {
             (body.verdict, body.summary) = ConnectDiagnosis.verdict(findings, missing)
         } else {
             findings += try await SinkPrediction.findings(query, request)
+            findings += StreamPrediction.findings(query, request)
             let publisher = query.publisher?.clientID ?? []
             let responses = try await request.client.askEveryWorker(
                 .drops(query.receiver, topic: query.topic, publisher: publisher))

@@ -132,12 +132,13 @@ struct SinkEndpoint {
 }
 
 extension Problem {
-    fileprivate init(_ error: SinkError) {
+    init(_ error: SinkError) {
         let status: HTTPResponse.Status =
             switch error.kind {
             case .unavailable: .serviceUnavailable
             case .unknown: .gatewayTimeout
             case .notFound: .notFound
+            case .queryInvalid: .badRequest
             case .definitionInvalid: .unprocessableContent
             case .conditionFailed: .preconditionFailed
             case .notFinalized, .notEmpty, .conflict: .conflict

@@ -18,6 +18,7 @@ import { retainedPage } from "./page-retained.js";
 import { clusterRulesPage, tenantRulesPage } from "./page-rules.js";
 import { settingsPage } from "./page-settings.js";
 import { sinkPage, sinksPage } from "./page-sinks.js";
+import { streamPage, streamsPage } from "./page-streams.js";
 import { subscriptionsPage } from "./page-subscriptions.js";
 import { tenantsPage } from "./page-tenants.js";
 import { topicsPage } from "./page-topics.js";
@@ -122,6 +123,16 @@ export const pages = [
     name: "messages", title: "Publish and watch", parent: "topics", isTab: true,
     summary: "Send a message, and see what is published to a topic filter.",
     scope: "tenant", render: messagesPage,
+  },
+  {
+    name: "streams", title: "Streams", icon: "clock",
+    summary: "The stored history of topics, which any client can replay.",
+    scope: "tenants", render: streamsPage,
+  },
+  {
+    name: "stream", title: "Stream", parent: "streams",
+    summary: "The partitions and the stored messages of one stream.",
+    scope: "tenant", render: streamPage,
   },
   {
     name: "sinks", title: "Sinks and sources", icon: "plug",

@@ -161,3 +161,29 @@ export class PayloadView {
     fill(this.note, note && muted(note));
   }
 }
+
+export const plottedFieldsMax = 32;
+const fieldDepthMax = 4;
+
+/**
+ * The numbers in a payload, with their paths in its JSON.
+ * @param {string | undefined} text
+ */
+export function numbersIn(text) {
+  /** @type {{path: (string | number)[], name: string, value: number}[]} */
+  const found = [];
+  /**
+   * @param {unknown} value
+   * @param {(string | number)[]} path
+   */
+  function visit(value, path) {
+    if (found.length >= plottedFieldsMax || path.length > fieldDepthMax) return;
+    const name = path.join(".") || "value";
+    if (Number.isFinite(value)) found.push({ path, name, value: Number(value) });
+    if (!(value instanceof Object)) return;
+    const members = Array.isArray(value) ? value.entries() : Object.entries(value);
+    for (const [step, member] of members) visit(member, [...path, step]);
+  }
+  visit(parseJSON(text), []);
+  return found;
+}

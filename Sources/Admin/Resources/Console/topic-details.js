@@ -5,16 +5,15 @@ import { bytes, compact, count, moment } from "./format.js";
 import { button } from "./forms.js";
 import { isInUse } from "./live.js";
 import { deleteRetainedButton } from "./page-retained.js";
-import { parseJSON, payloadPreview, PayloadView } from "./payload.js";
+import { numbersIn, payloadPreview, PayloadView, plottedFieldsMax } from "./payload.js";
 import { askToPublish } from "./publish.js";
+import { topicHistory } from "./stream-history.js";
 import { table } from "./table.js";
 import { TimeChart } from "./time-chart.js";
 import { copyButton } from "./transfer.js";
 import { badge, card, clientLink, facts, linkButton, mono, stack } from "./widgets.js";
 
 const historyRowsMax = 20;
-const plottedFieldsMax = 32;
-const fieldDepthMax = 4;
 
 /** @typedef {{time: number, numbers: Map<string, number>}} Reading */
 
@@ -34,19 +33,8 @@ const readings = new WeakMap();
 function readingOf(message) {
   const known = readings.get(message);
   if (known) return known;
-  /** @type {Reading} */
-  const reading = { time: message.time ?? 0, numbers: new Map() };
-  /**
-   * @param {unknown} value
-   * @param {string[]} path
-   */
-  function visit(value, path) {
-    if (reading.numbers.size >= plottedFieldsMax || path.length > fieldDepthMax) return;
-    if (Number.isFinite(value)) reading.numbers.set(path.join(".") || "value", Number(value));
-    if (!(value instanceof Object)) return;
-    for (const [name, member] of Object.entries(value)) visit(member, [...path, name]);
-  }
-  visit(parseJSON(message.payload), []);
+  const numbers = new Map(numbersIn(message.payload).map(({ name, value }) => [name, value]));
+  const reading = { time: message.time ?? 0, numbers };
   readings.set(message, reading);
   return reading;
 }
@@ -108,7 +96,8 @@ export function topicDetails(index, level, tenant, signal) {
       : linkButton("subscriptions", { tenant, topic }, "Subscribers"),
     copyButton("Copy topic", () => topic), remove);
   const element = stack(
-    card({ title: mono(topic) }, actions, summary, payload.element), chart.element, earlier);
+    card({ title: mono(topic) }, actions, summary, payload.element), chart.element, earlier,
+    (history.length > 0 || !level.hasChildren) && topicHistory(topic, tenant, signal));
   /** @type {TopicMessage | undefined} */
   let shown;
 

@@ -228,3 +228,20 @@ interface DeadLetter extends Payload {
   publishedAt: number;
   reason: string;
 }
+
+interface StreamSize {
+  messages: number;
+  bytes: number;
+  oldestAt?: number;
+}
+
+interface Stream extends StreamSize {
+  name: string;
+  tenant: string;
+  revision: number;
+  state: string;
+  definition: {
+    topics: string[]; key: string; partitions: number; keep: { age: string; bytes: string };
+  };
+  partitions: (StreamSize & { partition: number })[];
+}

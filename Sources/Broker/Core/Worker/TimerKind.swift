@@ -51,4 +51,6 @@ enum TimerKind: UInt32 {
     case memoryReview = 44
     /// Inserts the large retained messages that persistent sessions share.
     case sharedReplays = 45
+    /// The next tick of `StreamReaders`.
+    case streams = 46
 }

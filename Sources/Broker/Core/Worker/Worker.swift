@@ -132,6 +132,9 @@ package final class Worker {
     var sinkPushes = ConnectorPushes()
     var failedBatches = FailedBatches()
 
+    // Streams.
+    private(set) var streams: StreamReaders?
+
     // Shared groups.
     var groupOrder: GroupOrder
     var groupMembers = GroupMemberTable()
@@ -204,6 +207,12 @@ package final class Worker {
         shell.use(body)
     }
 
+    func streamReaders() -> StreamReaders {
+        let readers = streams ?? StreamReaders(self)
+        streams = readers
+        return readers
+    }
+
     // MARK: Turn
 
     /// Sets the time that the worker uses until the next call.
@@ -249,6 +258,7 @@ package final class Worker {
         reviewInputGates()
         if storageReads.hasWaiters { resumeStorageReads() }
         let isReplaying = replays.hasWaitingForTurn && advanceReplays()
+        streams?.advance()
         flushAcknowledgements()
         sendDeliveryDone()
         if !sinkPushes.isEmpty { sinkPushes.flush(to: port) }

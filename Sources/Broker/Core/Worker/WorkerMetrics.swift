@@ -46,6 +46,10 @@ package struct WorkerMetrics: Sendable {
     /// Publishes without a matching subscriber.
     package var unmatched: UInt64 = 0
     package var groupPushes: UInt64 = 0
+    /// The replays of streams that are open, their messages and their gaps.
+    package var streamReaders: UInt64 = 0
+    package var streamMessages: UInt64 = 0
+    package var streamGaps: UInt64 = 0
     /// Messages that were returned to their group because the member's connection ended.
     package var groupReturns: UInt64 = 0
     /// Retries that were dropped because `retriesMax` retries were already pending.

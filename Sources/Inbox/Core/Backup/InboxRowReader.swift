@@ -95,7 +95,9 @@ package struct InboxRowReader {
         // The client has probably released this packet ID since the backup. Its next message with
         // the same ID would be acknowledged as a duplicate and lost.
         case .inbound: return .obsolete
-        case .outbox, .source, .will, .idempotency: return .other
+        case .outbox, .source, .will, .idempotency, .streamHead, .streamSegment, .streamSlot,
+            .streamMessage, .replay:
+            return .other
         }
     }
 

@@ -26,12 +26,16 @@ package enum InboxCommand: Equatable, Sendable {
     case pageIn(PageInCommand)
     case groupPresence(GroupPresenceCommand)
     case forgetSources(ForgetSourcesCommand)
+    case defineStream(DefineStreamCommand)
+    case purgeStream(PurgeStreamCommand)
+    case feed(FeedCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
         case attach = 1, detach, subscribe, unsubscribe, completeIntents, insert, acknowledge
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
+        case defineStream, purgeStream, feed
     }
 
     var kind: Kind {
@@ -56,6 +60,9 @@ package enum InboxCommand: Equatable, Sendable {
         case .pageIn: .pageIn
         case .groupPresence: .groupPresence
         case .forgetSources: .forgetSources
+        case .defineStream: .defineStream
+        case .purgeStream: .purgeStream
+        case .feed: .feed
         }
     }
 
@@ -91,6 +98,9 @@ package enum InboxCommand: Equatable, Sendable {
         case .pageIn(let command): command.encode(into: &writer)
         case .groupPresence(let command): command.encode(into: &writer)
         case .forgetSources(let command): command.encode(into: &writer)
+        case .defineStream(let command): command.encode(into: &writer)
+        case .purgeStream(let command): command.encode(into: &writer)
+        case .feed(let command): command.encode(into: &writer)
         }
     }
 
@@ -128,6 +138,9 @@ package enum InboxCommand: Equatable, Sendable {
             case .pageIn: .pageIn(PageInCommand(&fields))
             case .groupPresence: .groupPresence(GroupPresenceCommand(&fields))
             case .forgetSources: .forgetSources(ForgetSourcesCommand(&fields))
+            case .defineStream: .defineStream(DefineStreamCommand(&fields))
+            case .purgeStream: .purgeStream(PurgeStreamCommand(&fields))
+            case .feed: .feed(FeedCommand(&fields))
             }
         return fields.isValid ? command : nil
     }

@@ -35,62 +35,76 @@ package enum InboxQuery: Equatable, Sendable {
     /// Returns the command's result if it would change nothing, and an empty `SubscriptionResult`
     /// otherwise. From `ClusterVersion.budgets` on.
     case resubscribe(SubscribeCommand)
+    /// The queries of streams, from `ClusterVersion.budgets` on. The last lists `StoredReplay`s.
+    case streamState(SessionName)
+    case streamRead(StreamRead)
+    case streamTail(StreamTail)
+    case replays(SessionName)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
+        case streamState, streamRead, streamTail, replays
+    }
+
+    private var kind: Kind {
+        switch self {
+        case .claim: .claim
+        case .search: .search
+        case .show: .show
+        case .subscriptions: .subscriptions
+        case .owner: .owner
+        case .progress: .progress
+        case .outboxOutcome: .outboxOutcome
+        case .groups: .groups
+        case .peek: .peek
+        case .keyedPublish: .keyedPublish
+        case .pendingWills: .pendingWills
+        case .pendingSources: .pendingSources
+        case .records: .records
+        case .resubscribe: .resubscribe
+        case .streamState: .streamState
+        case .streamRead: .streamRead
+        case .streamTail: .streamTail
+        case .replays: .replays
+        }
     }
 
     /// The encoded query.
     package var encoded: [UInt8] {
         var writer = ByteWriter(capacity: 128)
         writer.append(InboxLimits.formatVersion)
+        writer.append(kind.rawValue)
         switch self {
-        case .claim(let claim):
-            writer.append(Kind.claim.rawValue)
-            claim.encode(into: &writer)
+        case .claim(let claim): claim.encode(into: &writer)
         case .search(let list, let criteria):
-            writer.append(Kind.search.rawValue)
             list.encode(into: &writer)
             criteria.encode(into: &writer)
-        case .groups(let list):
-            writer.append(Kind.groups.rawValue)
-            list.encode(into: &writer)
+        case .groups(let list): list.encode(into: &writer)
         case .peek(let session, let first, let limit), .records(let session, let first, let limit):
-            let kind: Kind = if case .peek = self { .peek } else { .records }
-            writer.append(kind.rawValue)
             session.encode(into: &writer)
             writer.append(bigEndian: first)
             writer.append(bigEndian: limit)
         case .keyedPublish(let publisher, let key):
-            writer.append(Kind.keyedPublish.rawValue)
             publisher.encode(into: &writer)
             writer.append(lengthPrefixed16: key)
         case .pendingWills(let tenant, let bucket):
-            writer.append(Kind.pendingWills.rawValue)
             writer.append(lengthPrefixed16: tenant)
             writer.append(bigEndian: bucket)
-        case .pendingSources: writer.append(Kind.pendingSources.rawValue)
-        case .resubscribe(let command):
-            writer.append(Kind.resubscribe.rawValue)
-            command.encode(into: &writer)
-        case .show(let session):
-            writer.append(Kind.show.rawValue)
+        case .pendingSources: break
+        case .resubscribe(let command): command.encode(into: &writer)
+        case .show(let session), .owner(let session), .streamState(let session),
+            .replays(let session):
             session.encode(into: &writer)
         case .subscriptions(let session, let skip):
-            writer.append(Kind.subscriptions.rawValue)
             session.encode(into: &writer)
             writer.append(bigEndian: skip)
-        case .owner(let session):
-            writer.append(Kind.owner.rawValue)
-            session.encode(into: &writer)
-        case .progress(let query):
-            writer.append(Kind.progress.rawValue)
-            query.encode(into: &writer)
+        case .progress(let query): query.encode(into: &writer)
         case .outboxOutcome(let session, let packetID):
-            writer.append(Kind.outboxOutcome.rawValue)
             session.encode(into: &writer)
             writer.append(bigEndian: packetID)
+        case .streamRead(let read): read.encode(into: &writer)
+        case .streamTail(let tail): tail.encode(into: &writer)
         }
         return writer.array
     }
@@ -110,6 +124,10 @@ package enum InboxQuery: Equatable, Sendable {
             case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())
             case .pendingSources: .pendingSources
             case .resubscribe: .resubscribe(SubscribeCommand(&fields))
+            case .streamState: .streamState(SessionName(&fields))
+            case .streamRead: .streamRead(StreamRead(&fields))
+            case .streamTail: .streamTail(StreamTail(&fields))
+            case .replays: .replays(SessionName(&fields))
             case .records: .records(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())

@@ -41,6 +41,8 @@ package struct AttachResult: Equatable, Sendable {
     package var isStored = false
     /// The outbox holds the will of an earlier connection, which this one must not overtake.
     package var hasEarlierWill = false
+    /// Whether `InboxQuery.replays` has anything to list.
+    package var hasReplays = false
     package var incarnation: UInt64 = 0
     /// The sequence number that the next entry will get.
     package var nextSequence: UInt64 = 0
@@ -68,6 +70,7 @@ package struct AttachResult: Equatable, Sendable {
             result.isStored = flags & 2 != 0
             result.hasMoreSubscriptions = flags & 4 != 0
             result.hasEarlierWill = flags & 8 != 0
+            result.hasReplays = flags & 16 != 0
             result.incarnation = fields.u64()
             result.nextSequence = fields.u64()
             result.sentThrough = fields.u64()
@@ -81,7 +84,7 @@ package struct AttachResult: Equatable, Sendable {
     }
 
     func encode(into writer: inout ByteWriter) {
-        let flags: UInt8 = (isSessionPresent ? 1 : 0) | (isStored ? 2 : 0)
+        let flags: UInt8 = (isSessionPresent ? 1 : 0) | (isStored ? 2 : 0) | (hasReplays ? 16 : 0)
         writer.append(flags | (hasMoreSubscriptions ? 4 : 0) | (hasEarlierWill ? 8 : 0))
         writer.append(bigEndian: incarnation)
         writer.append(bigEndian: nextSequence)

@@ -134,6 +134,7 @@ extension InboxMachine {
             index, skip: 0, bytesMax: InboxLimits.subscriptionPageBytes)
         result.subscriptions = page.subscriptions
         result.hasMoreSubscriptions = page.hasMore
+        result.hasReplays = session.pointee.extras?.replays.isEmpty == false
     }
 
     func detach(_ command: DetachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
@@ -217,6 +218,7 @@ extension InboxMachine {
             publishWill(index, position, output)
         }
         removeAllSubscriptions(index, output)
+        removeReplays(index, output)
         let dropped = removeQueue(index, output)
         reportDropped(index, reason, dropped, output)
         removeInboundAndSources(index, output)

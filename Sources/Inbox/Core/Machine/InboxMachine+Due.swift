@@ -22,6 +22,7 @@ extension InboxMachine {
             if let at = extras.will?.dueAt, at != 0 { due = min(due, at) }
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
             if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
+            if let stream = extras.stream { due = min(due, stream.due) }
         }
         return min(due, sourcesExpireAt(index))
     }
@@ -46,7 +47,9 @@ extension InboxMachine {
             }
             if due(first.session) == first.due {
                 // A full step of row deletions counts as a quarter of the batch.
-                let rows = deleteDiscardedRows(first.session, output)
+                let rows =
+                    deleteDiscardedRows(first.session, output) + 4
+                    * reviewStream(first.session, output)
                 processDue(first.session, position, output)
                 done +=
                     1 + rows * InboxLimits.dueSessionsPerApply / 4

@@ -68,6 +68,26 @@ extension InboxMachine {
         }
     }
 
+    /// Queues all messages of an insert command, whatever the queue's limits. Returns false, and
+    /// does nothing, unless the record is their only receiver.
+    func enqueueAll(
+        _ fields: FieldReader, for index: Int32, _ position: ApplyPosition, _ output: MachineOutput
+    ) -> Bool {
+        guard findReceivers(fields), found.sessions.allSatisfy({ $0 == index }) else {
+            return false
+        }
+        var fields = fields
+        _ = fields.slice16()
+        for ordinal in 0..<Int(fields.u16()) {
+            var insertion = begin(&fields, ordinal, position)
+            for _ in 0..<insertion.head.receiverCount {
+                enqueue(index, queue(index), InsertReceiver(&fields), &insertion, output)
+            }
+            pushShared(insertion.head.record, output)
+        }
+        return true
+    }
+
     /// Validates the command and fills the scratch tables. Returns false if the command is
     /// malformed.
     func findReceivers(_ fields: FieldReader) -> Bool {
@@ -143,6 +163,11 @@ extension InboxMachine {
             return .qos0NotQueued
         }
         if insertion.head.expirySeconds == 0 { return .expired }
+        if !streams.isEmpty, let log = sessions[index].pointee.extras?.stream {
+            if let source = insertion.head.source { mark(index, source, output) }
+            append(insertion.head.record, to: log, of: index, term: position.term, output)
+            return .stored
+        }
         let terms = insertion.head.terms
         if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)

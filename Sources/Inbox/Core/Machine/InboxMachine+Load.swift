@@ -74,6 +74,9 @@ extension InboxMachine {
                 highest: highest, earlier: row.u64(), dropped: row.remaining > 0 ? row.u64() : 0)
             extras(index).sources.put(
                 .init(identity: identity, origin: origin, entries: entries, usedAt: usedAt))
+        case .streamHead, .streamSegment, .streamSlot, .streamMessage:
+            if let next = loadStream(index, kind, &suffix, &row) { loading.skipsUntil = next }
+        case .replay: extras(index).replays.append(StoredReplay(&row))
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
         case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
         case .idempotency:

@@ -191,8 +191,10 @@ extension InboxMachine {
     func setKind(_ index: Int32, _ kind: Session.Kind) {
         let session = sessions[index]
         let tenant = Int(session.pointee.tenant)
-        if session.pointee.kind == .stored { countStored(tenant, -1) }
-        if kind == .stored { countStored(tenant, 1) }
+        if !StreamLayout.matches(session.pointee.bytes.clientID) {
+            if session.pointee.kind == .stored { countStored(tenant, -1) }
+            if kind == .stored { countStored(tenant, 1) }
+        }
         if session.pointee.kind == .group { groupRecords.remove(index) }
         if kind == .group { groupRecords.insert(index) }
         session.pointee.kind = kind

@@ -21,13 +21,15 @@ extension InboxMachine {
         return cut == 0 || cut > 0xFFFF ? nil : InboxKeys.bucketStart(UInt16(cut))
     }
 
-    package var largestRecordBytes: Int { queueTotals.largest.bytes }
+    package var largestRecordBytes: Int { max(queueTotals.largest.bytes, streams.largestBytes) }
+    package var trimmedBytes: UInt64 { streams.deletedBytes }
 
     package var size: RangeSize {
         let records = UInt64(sessions.count * MemoryLayout<Session>.stride)
         let entries = queueTotals.messages * UInt64(MemoryLayout<SessionQueue.Entry>.stride)
         return RangeSize(
-            bytes: records + entries + UInt64(queueTotals.storedBytes) + bodies.byteCount,
+            bytes: records + entries + UInt64(queueTotals.storedBytes) + bodies.byteCount
+                + streams.bytes,
             keys: UInt64(sessions.count))
     }
 
@@ -46,6 +48,7 @@ extension InboxMachine {
             var weight = 0
             sessions.forEach(inBucket: bucket) {
                 weight += 1 + Int(sessions[$0].pointee.queue?.messages ?? 0)
+                weight += Int(sessions[$0].pointee.extras?.stream?.bytes ?? 0) >> 8
             }
             weights.append((bucket, weight))
             total += weight
@@ -101,7 +104,7 @@ extension InboxMachine {
             // Collect the indices first, because moving a record changes the table.
             var indices: [Int32] = []
             sessions.forEach(inBucket: bucket) { indices.append($0) }
-            for index in indices { left -= moveRecord(index, move) }
+            for index in indices { left -= moveRecord(index, move, output) }
             move.nextBucket = bucket + 1
         }
         while move.nextOwner < owners.cellCount {
@@ -128,8 +131,14 @@ extension InboxMachine {
     }
 
     /// Moves a record to the right half, and returns the number of steps that it took.
-    private func moveRecord(_ index: Int32, _ move: InboxSplit.Move) -> Int {
+    private func moveRecord(_ index: Int32, _ move: InboxSplit.Move, _ output: MachineOutput) -> Int
+    {
         let right = move.right
+        if let log = sessions[index].pointee.extras?.stream {
+            notifyTails(of: log, output)
+            streams.remove(log)
+            right.streams.add(log)
+        }
         let kind = sessions[index].pointee.kind
         let tenant = tenants.name(sessions[index].pointee.tenant)
         var connection: SessionConnection?

@@ -98,17 +98,40 @@ extension InboxMachine {
                 result.items.append(.init(outcome: .absent, intent: 0))
                 continue
             }
-            session.pointee.bytes.removeSubscription(filter)
-            session.pointee.subscriptionCount -= 1
-            subscriptionTotal -= 1
-            countSubscription(index, filter, -1)
-            beginKey(index, .subscription, filter)
-            delete(output)
+            deleteSubscription(index, filter, output)
             let intent = addIntent(
                 index, isAddition: false, old, carrier: command.carrier, output)
             result.items.append(.init(outcome: .changed, intent: intent))
         }
         finishSubscriptions(index, result, output)
+    }
+
+    /// Sets the filters of a stream's partition, which must have no intents. The home worker
+    /// changes the routes.
+    func setFilters(
+        _ filters: [[UInt8]], of index: Int32, removesOthers: Bool, _ output: MachineOutput
+    ) {
+        let first = sessions[index].pointee.nextNumber
+        for filter in filters where sessions[index].pointee.bytes.subscription(filter) == nil {
+            let subscription = StoredSubscription(filter: filter, options: 1)
+            putSubscription(index, subscription, isNew: true, output)
+            _ = addIntent(index, isAddition: true, subscription, output)
+        }
+        for old in subscriptionPage(index, skip: 0, bytesMax: .max).subscriptions
+        where removesOthers && !filters.contains(old.filter) {
+            deleteSubscription(index, old.filter, output)
+            _ = addIntent(index, isAddition: false, old, output)
+        }
+        emitIntents(index, from: first, output)
+    }
+
+    private func deleteSubscription(_ index: Int32, _ filter: [UInt8], _ output: MachineOutput) {
+        sessions[index].pointee.bytes.removeSubscription(filter)
+        sessions[index].pointee.subscriptionCount -= 1
+        subscriptionTotal -= 1
+        countSubscription(index, filter, -1)
+        beginKey(index, .subscription, filter)
+        delete(output)
     }
 
     private func finishSubscriptions(

@@ -52,6 +52,7 @@ package final class InboxMachine: RangeMachine {
     var sessions: SessionTable
     var connections = Slab<SessionConnection>()
     var bodies = BodyTable()
+    var streams = RangeStreams()
     /// The range time: the latest timestamp seen so far.
     var time = WallTime.zero
     /// The cluster version of the item that is being applied.
@@ -154,6 +155,9 @@ package final class InboxMachine: RangeMachine {
         case .pageIn(let command): pageIn(command, output)
         case .groupPresence(let command): groupPresence(command, output)
         case .forgetSources(let command): forgetSources(command, output)
+        case .defineStream(let command): defineStream(command, position, output)
+        case .purgeStream(let command): purgeStream(command, output)
+        case .feed(let command): feed(command, position, output)
         }
     }
 
@@ -188,6 +192,10 @@ package final class InboxMachine: RangeMachine {
                 keyedPublish(publisher, key: key, ticket, output)
             case .pendingSources: pendingSources(ticket, output)
             case .resubscribe(let command): resubscribe(command, ticket, output)
+            case .streamState(let partition): streamState(partition, ticket, output)
+            case .streamRead(let read): readStream(read, ticket, output)
+            case .streamTail(let tail): tailStream(tail, ticket, output)
+            case .replays(let session): replays(of: session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
                 subscriptions(session, skip: Int(skip), ticket, output)
@@ -260,13 +268,14 @@ package final class InboxMachine: RangeMachine {
         pumpWaiting(output)
         if case .peek(let peek) = read.purpose { peek.complete(values, output) }
         let index = read.parts.session
+        if case .stream(let scan) = read.purpose { completeScan(scan, of: index, values, output) }
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {
         case .push(let entries): completePush(index, token, entries, values, output)
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
-        case .peek: break
+        case .peek, .stream: break
         }
     }
 
@@ -305,6 +314,7 @@ package final class InboxMachine: RangeMachine {
             extras.emittedThrough = 0
             extras.sources.awaitsSweepUntil = 0
             extras.isReadingOutbox = false
+            _ = extras.stream?.tails.takeAll()
         }
     }
 }
@@ -323,6 +333,8 @@ struct PendingRead {
         case pagedEntries(first: UInt64)
         /// Messages for an operator. The response is sent even if the record is gone.
         case peek(PendingPeek)
+        /// Rows of a stream's partition. This response is always sent too.
+        case stream(StreamScan)
     }
 
     /// The parts of the record that requested the read. They hold the record's index for as long as

@@ -25,9 +25,10 @@ package enum SinkQueueID {
 
     package static func deadLetters(origin: [UInt8]) -> [UInt8] { origin + "/dead".utf8 }
 
+    /// Also true for the partition of a stream.
     @inlinable
     package static func matches(_ id: some Collection<UInt8>) -> Bool {
-        id.first == 0 && id.starts(with: prefix)
+        id.first == 0 && (id.starts(with: prefix) || id.starts(with: StreamLayout.prefix))
     }
 
     /// Whether this partition is the only one of its sink, and so takes every topic.
@@ -47,7 +48,9 @@ package enum SinkQueueID {
     ) -> Bool {
         guard id.count > partitionBytes else { return false }
         func number(at index: Int) -> Int { Int(id[index] & 15) * 10 + Int(id[index + 1] & 15) }
-        guard partition(of: topic, among: number(at: id.count - 5)) == number(at: id.count - 2)
+        let level = StreamLayout.matches(id) ? StreamLayout.keyLevel(ofPartition: id) : nil
+        let key = StreamLayout.key(of: topic, level: level)
+        guard partition(of: key, among: number(at: id.count - 5)) == number(at: id.count - 2)
         else { return false }
         return publisher.first != 0 || !publisher.elementsEqual(id.dropLast(partitionBytes))
     }

@@ -40,6 +40,16 @@ package enum InboxKeys {
         case member = 11
         /// Suffix: idempotency key.
         case idempotency = 12
+        /// The limits and offsets of a stream's partition.
+        case streamHead = 13
+        /// Suffix: the segment's first offset u64.
+        case streamSegment = 14
+        /// Suffix: the segment's first offset u64, slot u8.
+        case streamSlot = 15
+        /// Suffix: offset u64.
+        case streamMessage = 16
+        /// Suffix: filter.
+        case replay = 17
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.

@@ -112,6 +112,10 @@ final class SessionExtras {
     var taken: [Taken] = []
     /// Sorted by expiry.
     var idempotency: [IdempotencyMark] = []
+    /// Set if the record is the partition of a stream.
+    var stream: StreamLog?
+    /// In no particular order.
+    var replays: [StoredReplay] = []
 
     /// Leader only: outbox entries up to this sequence number have been sent for fan-out. 0 if none
     /// have.
@@ -130,7 +134,8 @@ final class SessionExtras {
     var hasWork: Bool { !outbox.isEmpty || !intents.isEmpty }
     var isEmpty: Bool {
         will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && members.isEmpty
-            && idempotency.isEmpty && taken.isEmpty && discarded == nil
+            && idempotency.isEmpty && taken.isEmpty && discarded == nil && stream == nil
+            && replays.isEmpty
     }
 
     /// Returns the index of a name in `members`, or the index at which to insert it.

@@ -5,7 +5,8 @@ import Base
 /// ```
 ///   shrinks by a quarter -> stops shrinking -> checkpoint (the deletions) -> compaction
 /// ```
-/// Deletions are small, so they would not cause a checkpoint or a compaction by themselves.
+/// Deletions are small, so they would not cause a checkpoint or a compaction by themselves. A range
+/// that trims streams does not shrink, and is compacted when it has trimmed a third of its size.
 ///
 /// Owned by a `Checkpointer`, which passes in the sizes of its ranges. One record per range.
 package struct SpaceReclaimer {
@@ -19,16 +20,19 @@ package struct SpaceReclaimer {
         let isChanged: Bool
         /// Whether it has overdue work, which may delete more rows.
         let isBusy: Bool
+        /// See `RangeMachine.trimmedBytes`.
+        let trimmedBytes: UInt64
 
         package init(
             _ range: RangeID, _ bounds: KeyBounds, bytes: UInt64, isChanged: Bool,
-            isBusy: Bool = false
+            isBusy: Bool = false, trimmedBytes: UInt64 = 0
         ) {
             self.range = range
             self.bounds = bounds
             self.bytes = bytes
             self.isChanged = isChanged
             self.isBusy = isBusy
+            self.trimmedBytes = trimmedBytes
         }
     }
 
@@ -45,11 +49,14 @@ package struct SpaceReclaimer {
         /// The consecutive reviews that found the range much smaller than `peak`.
         var reviews = 0
         var isDue = false
+        /// The sample's value at the last compaction.
+        let trimmedBytes: UInt64
 
         init(_ sample: Sample) {
             bounds = sample.bounds
             peak = sample.bytes
             last = sample.bytes
+            trimmedBytes = sample.trimmedBytes
         }
     }
 
@@ -84,7 +91,10 @@ package struct SpaceReclaimer {
         for sample in samples {
             var record = old[sample.range] ?? Record(sample)
             let bytes = Self.bytes(in: record, sample, samples)
-            if bytes + max(freedBytesMin, record.peak / 4) <= record.peak {
+            if sample.trimmedBytes >= record.trimmedBytes + max(freedBytesMin, bytes / 3) {
+                record.isDue = true
+                noteChange(at: now)
+            } else if bytes + max(freedBytesMin, record.peak / 4) <= record.peak {
                 let isSettled = record.reviews > 0 && bytes >= record.last && !sample.isBusy
                 record.reviews += 1
                 record.isDue = isSettled || record.reviews >= Self.reviewsMax
@@ -135,6 +145,6 @@ extension SpaceReclaimer.Sample {
         self.init(
             range, AppliedState.stored(replica.descriptor.bounds, of: range.store),
             bytes: replica.machine.size.bytes, isChanged: replica.isChanged,
-            isBusy: replica.nextDue <= replica.time)
+            isBusy: replica.nextDue <= replica.time, trimmedBytes: replica.machine.trimmedBytes)
     }
 }

@@ -3,7 +3,8 @@ import Inbox
 import KV
 import Policy
 
-/// A request about one queue of a sink or source. The worker only passes it on to the queue's
+/// A request about one queue of a sink or source, or one partition of a stream.
+/// The worker only passes it on to the queue's
 /// range; the sink's own thread decides. Sent from `ClusterVersion.isolation`.
 ///
 /// ```
@@ -25,11 +26,13 @@ package struct ConnectorRequest: Equatable, Sendable {
         case dropped(DropReason, count: Int, cause: String)
         /// Returns as `bytes` what the queue's reader on the target node has last reported.
         case report
+        /// Returns `limits.streamBytes` as `bytes`, in decimal digits.
+        case streamBudget
     }
 
     private enum Kind: UInt8 {
         case command = 1
-        case query, credit, subscribe, unsubscribe, dropped, report
+        case query, credit, subscribe, unsubscribe, dropped, report, streamBudget
     }
 
     /// Its client ID is a `SinkQueueID`.
@@ -66,6 +69,7 @@ package struct ConnectorRequest: Equatable, Sendable {
             writer.append(amount: count)
             writer.append(text: cause)
         case .report: writer.append(Kind.report.rawValue)
+        case .streamBudget: writer.append(Kind.streamBudget.rawValue)
         }
     }
 
@@ -92,6 +96,7 @@ package struct ConnectorRequest: Equatable, Sendable {
             action = .dropped(
                 reason, count: try reader.amount(bytes), cause: try reader.text(bytes))
         case .report: action = .report
+        case .streamBudget: action = .streamBudget
         }
     }
 }

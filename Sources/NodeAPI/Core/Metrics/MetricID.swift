@@ -9,6 +9,7 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case packetsIn, packetsOut, badPackets, publishesIn, publishesOut, publishBytesOut
     case unmatched, queued, parked, parkedBytes, strayAcknowledgements
     case deliveriesSent, deliveriesReceived, deliveriesLost, publishesStale, groupPushes
+    case streamReaders, streamMessages, streamGaps
     // Ranges.
     case storedMessages, storedMessageBytes
     case rangesLed, rangeTerms, rangesWithoutLeader, retainedTopics, retainedBytes, retainedSet
@@ -175,6 +176,14 @@ package enum MetricTable {
             "QoS 0 messages routed while this node was isolated from the route ranges' leaders."),
         MetricDescriptor(
             .groupPushes, "group_pushes", .counter, "Messages pushed to members of shared groups."),
+        MetricDescriptor(
+            .streamReaders, "stream_readers", .gauge, "Replays of streams by connected clients."),
+        MetricDescriptor(
+            .streamMessages, "stream_replayed_messages", .counter,
+            "Messages that were read for those replays."),
+        MetricDescriptor(
+            .streamGaps, "stream_gaps", .counter,
+            "Times that a stream had trimmed messages before a client read them."),
     ]
 
     private static let rangeRows = [

@@ -207,6 +207,8 @@ package struct Configuration: Equatable, Sendable {
         package var diskReserve = 268_435_456
         /// Budget in bytes for all queued messages of the node; nil is `auto`.
         package var queuedBytes: Int?
+        /// 0 derives the limit from the size of the disk.
+        package var streamBytes = 0
 
         /// `queuedBytes` as the option table reads and writes it: 0 is `auto`.
         var queuedBytesOption: Int {

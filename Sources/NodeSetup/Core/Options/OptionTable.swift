@@ -241,6 +241,10 @@ package enum OptionTable {
                 + "`storage: memory`. Near the budget, messages for the largest backlogs are "
                 + "refused first."),
         .bytes(
+            "limits.streamBytes", \.limits.streamBytes, 0...(1 << 60), zero: "auto", .reload,
+            "Maximum sum of `keep.bytes` of all streams. `auto` is a tenth of the data disk but at "
+                + "least 1 GiB, or an eighth of `limits.memory` with `storage: memory`."),
+        .bytes(
             "limits.bytesBeforeConnect", \.limits.bytesBeforeConnect, 1_024...268_435_456, .reload,
             "Maximum size of a CONNECT packet, which is read before authentication."),
     ]

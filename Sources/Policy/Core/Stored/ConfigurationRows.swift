@@ -14,11 +14,13 @@ package enum ConfigurationRows {
         key != [tag, 0]
     }
 
-    /// The sink or source in a row of the configuration, or nil for any other row.
-    package static func connector(key: [UInt8], value: [UInt8]) -> StoredConnector? {
-        guard let key = StoredKey(bytes: key.dropFirst()), key.kind == .connector else {
+    /// The record in a row of the configuration, or nil if it is of another kind.
+    package static func record<Record: StoredRecord>(
+        _ type: Record.Type, key: [UInt8], value: [UInt8]
+    ) -> Record? {
+        guard let key = StoredKey(bytes: key.dropFirst()), key.kind == Record.kind else {
             return nil
         }
-        return StoredConnector(key: key, value: Array(value.dropFirst(8)))
+        return Record(key: key, value: Array(value.dropFirst(8)))
     }
 }

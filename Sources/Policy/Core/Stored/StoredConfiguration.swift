@@ -1,6 +1,6 @@
 import Base
 
-/// All tenants, users, rules, bans, API keys, sinks and sources of the cluster, at one revision.
+/// All tenants, users, rules, bans, API keys, sinks, sources and streams, at one revision.
 ///
 /// A value whose copies are cheap, so any thread may keep and read one. A lookup is a binary
 /// search. Bounded by `StoredLimits`.
@@ -86,6 +86,15 @@ package struct StoredConfiguration: Sendable {
         page(of: StoredConnector.self, in: .all, limit: .max).items
     }
 
+    package func stream(_ name: String, in tenant: TenantName) -> Versioned<StoredStream>? {
+        record(.stream(name, in: tenant))
+    }
+
+    /// Includes tombstones.
+    package func streams(in scope: Scope = .all) -> [Versioned<StoredStream>] {
+        page(of: StoredStream.self, in: scope, limit: .max).items
+    }
+
     /// Finds the API key that a caller presented. If several records have its digest, a key of the
     /// whole cluster comes first. Only digests are compared, so the time taken does not reveal how
     /// close a guess was.
@@ -121,7 +130,7 @@ package struct StoredConfiguration: Sendable {
         return Page(items: items, cursor: next)
     }
 
-    private func record<Record: StoredRecord>(_ key: StoredKey) -> Versioned<Record>? {
+    package func record<Record: StoredRecord>(_ key: StoredKey) -> Versioned<Record>? {
         self[key.kind][key.bytes].flatMap { Versioned($0) }
     }
 

@@ -8,6 +8,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case ban
     case apiKey
     case connector
+    case stream
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }
@@ -62,6 +63,10 @@ package struct StoredKey: Hashable, Sendable {
 
     package static func connector(_ role: StoredConnector.Role, _ name: String) -> StoredKey {
         StoredKey(kind: .connector, tenant: nil, name: Array("\(role.rawValue)/\(name)".utf8))
+    }
+
+    package static func stream(_ name: String, in tenant: TenantName) -> StoredKey {
+        StoredKey(kind: .stream, tenant: tenant, name: Array(name.utf8))
     }
 
     var name: [UInt8] { Array(bytes.dropFirst(2 + (tenant?.text.utf8.count ?? 0))) }

@@ -34,6 +34,7 @@ package enum StoredLimits {
         case .rules: TenantTable.maximumTenants + 1
         case .ban: 100_000
         case .apiKey: 1_000
+        case .stream: StoredStream.clusterPartitionsMax
         case .connector: version >= .budgets ? 4_096 : connectorsByDefault
         }
     }

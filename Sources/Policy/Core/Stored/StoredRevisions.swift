@@ -17,9 +17,9 @@ package struct StoredRevisions: Equatable, Sendable {
         set { byKind[kind.index] = newValue }
     }
 
-    /// Until a sink or source is stored, these are the bytes that cluster version 2 writes.
+    /// The kinds that earlier cluster versions lack are left out until a record of theirs is stored.
     var bytes: [UInt8] {
-        let kinds = byKind.dropLast(self[.connector] == 0 ? 1 : 0)
+        let kinds = byKind.dropLast(self[.stream] != 0 ? 0 : self[.connector] != 0 ? 1 : 2)
         return ([last, restriction] + kinds).flatMap(\.bigEndianBytes)
     }
 

@@ -171,6 +171,11 @@ let apusSettingRows: [SettingRow] = [
         "Maximum memory of the tenant's stored users, rules, bans and API keys. The API refuses "
             + "more with status 429. See Docs/Reference/LIMITS.md."),
     SettingRow(
+        181, "TotalStreamBytes", .number(\.totalStreamBytes, 0...Int.max, unlimited: 0), .bytes,
+        .nextPacket,
+        "Maximum sum of `keep.bytes` of the tenant's streams. The API refuses more with status 429."
+    ),
+    SettingRow(
         130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
         .none, .nextPacket,
         "$share groups whose messages are spread evenly over the members on all nodes. Other "

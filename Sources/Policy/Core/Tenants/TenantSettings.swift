@@ -134,6 +134,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainMatchPerSecond = 0
     package var totalRetainMatchBytesPerSecond = 0
     package var totalStoredRecordBytes = 256 << 20
+    package var totalStreamBytes = 0
 
     // Bans for flapping. 0 disconnects means off.
     package var flappingDisconnects = 0

@@ -29,11 +29,31 @@ package struct SinkDefinition: Sendable {
         package let delay: Duration
     }
 
+    /// The stream from which a sink takes its messages.
+    package struct StreamSource: Sendable {
+        package let stream: String
+        package let start: String
+        /// False if the definition has no `topics`, and so takes all messages.
+        package let isFiltered: Bool
+
+        init?(_ definition: DefinitionReader) throws(DefinitionError) {
+            guard definition["from"] != nil else { return nil }
+            try definition.refuse(["retained"], with: "from")
+            let reader = try definition.object("from", ["stream", "start"])
+            stream = try reader.required("stream", example: "telemetry", DefinitionReader.name).text
+            start = try reader.text("start") ?? "earliest"
+            isFiltered =
+                definition["topics"] != nil
+                || (try? definition.object("mqtt", nil))?["mappings"] != nil
+        }
+    }
+
     package static let partitionsMax = 64
 
     package let name: String
     package let tenant: TenantName
     package let topics: [String]
+    package let source: StreamSource?
     package let partitions: Int
     package let queueBytes: Int?
     package let whenFull: WhenFull
@@ -50,14 +70,17 @@ package struct SinkDefinition: Sendable {
 
     package init(name: String, json: [UInt8]) throws(DefinitionError) {
         let fields = [
-            "tenant", "topics", "where", "partitions", "deadLetters", "batch", "retained",
+            "tenant", "topics", "where", "partitions", "deadLetters", "batch", "retained", "from",
         ]
         let reader = try DefinitionReader(
             name: name, json: json, fields: fields + QueueLimit.fields + SinkDestination.kinds)
         self.name = name
         self.json = reader.json
         tenant = try reader.value("tenant", DefinitionReader.name) ?? .standard
-        topics = try BridgedTopics.filters(.outbound, of: reader, example: "devices/#")
+        source = try StreamSource(reader)
+        topics =
+            try source?.isFiltered == false
+            ? ["#"] : BridgedTopics.filters(.outbound, of: reader, example: "devices/#")
         partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
         let queue = try QueueLimit(reader)
         (queueBytes, whenFull) = (queue.queueBytes, queue.whenFull)

@@ -25,7 +25,8 @@ package final class OutageRun {
     private let presence: PresenceWorkload
     private let expiry: ExpiryWorkload
     private let sink: SinkWorkload
-    /// When `expiry` and `sink` act next. They do not need every step.
+    private let streams: StreamWorkload
+    /// When `expiry`, `sink` and `streams` act next. They do not need every step.
     private var pacedDue = Instant.zero
     private var random: SeededRandom
     private var journal = Journal()
@@ -54,11 +55,13 @@ package final class OutageRun {
         presence = PresenceWorkload(rig, &random)
         expiry = ExpiryWorkload(rig, admin)
         sink = SinkWorkload(rig, filter: OrderWorkload.topic)
+        streams = StreamWorkload(rig, admin, topic: OrderWorkload.topic)
         journal.allowsRefusals = true
     }
 
     package func run() -> SimulationReport {
         var isWhole = recover()
+        streams.define { run(for: Self.recoveryTimeMax, until: $0) }
         for kind in Outage.Kind.allCases.shuffled(using: &random).prefix(rounds) where isWhole {
             let nodes = (0..<rig.options.nodes).shuffled(using: &random)
             changeRanges(favoring: nodes)
@@ -73,10 +76,11 @@ package final class OutageRun {
             journal.fail("publishes are still unacknowledged")
         }
         run(for: .seconds(2))
-        run(for: Self.recoveryTimeMax) { sink.queuedCount == 0 }
+        run(for: Self.recoveryTimeMax) { sink.queuedCount == 0 && streams.isSettled }
         presence.verify(&journal)
         order.verify(&journal)
         sink.verify(&journal)
+        streams.verify(&journal)
         return report()
     }
 
@@ -208,6 +212,7 @@ package final class OutageRun {
         guard rig.now >= pacedDue else { return }
         pacedDue = rig.now + .milliseconds(10)
         sink.act(&journal)
+        streams.act(mayLeave: order.isPublishing, &random, &journal)
         expiry.act(isQuiet: false, &random, &journal)
     }
 
@@ -219,14 +224,14 @@ package final class OutageRun {
             ("seconds", rig.milliseconds / 1_000), ("voters", rig.options.votersMax),
             ("ranges", rig.rigWorkers[0].worker.client.map.all.count),
             ("new clients checked", service.checkedCount),
-            ("sink readers", sink.epochs.count),
+            ("sink readers", sink.epochs.count), ("replayed messages", streams.readCount),
             ("required deliveries", journal.owedCount),
             ("required wills", presence.devices.reduce(0) { $0 + $1.requiredWills.count }),
         ]
         for (name, count) in report.counts where count == 0 && journal.failures.isEmpty {
             journal.fail("this run had no \(name)")
         }
-        report.counts += outages.map { ($0.rawValue, 1) }
+        report.counts += [("reported gaps", streams.gapCount)] + outages.map { ($0.rawValue, 1) }
         report.failures = journal.failures
         if !report.failures.isEmpty {
             report.failures.append("by time: " + history.joined(separator: ", "))

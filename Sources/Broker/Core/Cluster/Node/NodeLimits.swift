@@ -27,6 +27,8 @@ package struct NodeLimits: Equatable, Sendable {
     /// Budget in bytes for the messages queued for persistent sessions and shared groups; nil if
     /// the node derives it from its disk or memory.
     package var queuedBytesMax: Int?
+    /// What all streams may reserve, or 0 to derive it from the disk.
+    package var streamBytesMax = 0
     /// The number of clients disconnected per second when the node stops.
     package var disconnectRate = NodeDefaults.disconnectRate
     /// How far above the mean number of clients the node redirects new ones; 0 for never.

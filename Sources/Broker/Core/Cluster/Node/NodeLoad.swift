@@ -180,6 +180,13 @@ package final class NodeLoad: Sendable {
 
     var queuedBytes: Int { signed(.queuedBytes) }
 
+    /// The bytes that the definitions of all streams may reserve.
+    func streamBudget(_ limits: NodeLimits) -> Int {
+        let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
+        if limits.streamBytesMax > 0 { return limits.streamBytesMax }
+        return disk > 0 || limits.memory == 0 ? max(disk / 10, 1 << 30) : limits.memory / 8
+    }
+
     package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
         let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
         let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max

@@ -49,7 +49,8 @@ package final class SystemMachine: RangeMachine {
         }
         // The empty result of a malformed batch is no valid outcome.
         guard let batch = try? StoredChange.decode(command, &reader),
-            position.version >= .isolation || !batch.contains(where: { $0.key.kind == .connector })
+            position.version >= .isolation || !batch.contains(where: { $0.key.kind == .connector }),
+            position.version >= .budgets || !batch.contains(where: { $0.key.kind == .stream })
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }

@@ -32,18 +32,19 @@ extension Worker {
     /// for the verdicts.
     func queryFilterPermissions(_ task: SubscribeTask, _ session: SessionHandle) -> Bool {
         guard session.pointee.access?.isAsked == true else { return true }
-        let open = task.entries.indices.filter { !task.entries[$0].code.isFailure }
+        let open = task.entries.indices.filter { !task.entries[$0].code.isFailure }.flatMap {
+            position in task.entries[position].accessFilters.map { (position, $0) }
+        }
         guard !open.isEmpty else { return true }
-        let actions = open.map { position -> AccessAction in
+        let actions = open.map { position, bytes -> AccessAction in
             let entry = task.entries[position]
-            let bytes = SharedName(entry.filter)?.filter ?? entry.filter
             let filter = String(decoding: bytes, as: UTF8.self)
             return task.isSubscribe
                 ? .subscribe(filter: filter, qos: entry.grantedQoS.rawValue)
                 : .unsubscribe(filter: filter)
         }
         guard let verdicts = authorize(actions, session) else { return false }
-        for (position, verdict) in zip(open, verdicts) {
+        for ((position, _), verdict) in zip(open, verdicts) {
             switch settled(verdict, session) {
             case .allowed(let needsDeliveryCheck):
                 guard needsDeliveryCheck else { continue }

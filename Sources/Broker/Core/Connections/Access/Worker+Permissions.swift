@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 
@@ -132,15 +133,27 @@ extension Worker {
     private func authorizeDelivery(
         _ message: borrowing Message, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
+        guard StreamLayout.matches(message.publisher) else {
+            return authorizeDelivery(of: message.topicName, qos, session)
+        }
+        return ReplayFilter.accessTopics(of: message).allSatisfy {
+            authorizeDelivery(of: $0, qos, session)
+        }
+    }
+
+    func authorizeDelivery(of name: UnsafeRawBufferPointer, _ qos: QoS, _ session: SessionHandle)
+        -> Bool
+    {
         guard isUpToDate(session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
         else { return true }
         guard let permissions = access.permissions else {
-            return !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
+            return !access.isAsked
+                || authorizeDeliveryNow(String(decoding: name, as: UTF8.self), qos, access, session)
         }
         chargeCheck(of: permissions)
-        let topic = RawSpan(_unsafeBytes: message.topicName)
+        let topic = RawSpan(_unsafeBytes: name)
         return access.withIdentity(
             of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
         ) {

@@ -180,6 +180,7 @@ extension Worker {
         cleanBackpressure.endDelays(session, &timers)
         leaveGroups(session)
         replays.remove(session)
+        streams?.remove(session.ref)
         for slot in session.pointee.filters.array { dropFilter(slot, session) }
         session.pointee.filters.removeAll()
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil

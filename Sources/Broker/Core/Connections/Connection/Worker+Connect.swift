@@ -303,7 +303,7 @@ extension Worker {
 
     // MARK: CONNACK
 
-    func finishConnect(_ session: SessionHandle, sessionPresent: Bool) {
+    func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
@@ -341,7 +341,7 @@ extension Worker {
         sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.
         refreshSessionSettings(session)
-        resumeInput(session, from: .controlPacket)
+        if resumesInput { resumeInput(session, from: .controlPacket) }
         if let reason = cold.handshake.deferredEviction(of: session.pointee.ownerEpoch),
             session.pointee.phase == .live
         {

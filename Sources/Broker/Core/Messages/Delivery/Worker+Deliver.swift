@@ -188,6 +188,20 @@ extension Worker {
         encoding.totalSize <= Int(session.pointee.packetSizeMax) && encoding.isEncodable
     }
 
+    /// Whether the message would fit the client's Maximum Packet Size, with its own QoS.
+    func fits(_ message: borrowing Message, _ subscriptionIDs: [UInt32], _ session: SessionHandle)
+        -> Bool
+    {
+        let options = Delivery(
+            qos: message.qos, retain: false, subscriptionIDs: SubscriptionIDs(one: 0))
+        return subscriptionIDs.withUnsafeBufferPointer {
+            fits(
+                publishEncoding(
+                    message, options, message.expirySeconds, session.pointee.windows.version,
+                    alias: .none, subscriptionIDs: $0), session)
+        }
+    }
+
     /// Encodes a frame for this receiver alone, directly into its output. A large payload is sent
     /// by reference.
     private func writeUnshared(

@@ -58,6 +58,9 @@ extension AdminHandler {
         snapshot[.deliveriesLost] = worker.metrics.deliveriesLost &+ worker.host.metrics.qos0Lost
         snapshot[.publishesStale] = worker.metrics.publishesStale
         snapshot[.groupPushes] = worker.metrics.groupPushes
+        snapshot[.streamReaders] = worker.metrics.streamReaders
+        snapshot[.streamMessages] = worker.metrics.streamMessages
+        snapshot[.streamGaps] = worker.metrics.streamGaps
         snapshot[.staleRoutes] = worker.metrics.staleRoutes
         snapshot[.insertsRefused] = worker.metrics.insertsRefused
         snapshot[.routesLeftBehind] = worker.metrics.routesLeftBehind

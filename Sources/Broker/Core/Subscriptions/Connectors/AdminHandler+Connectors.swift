@@ -39,6 +39,8 @@ extension AdminHandler {
                 ) { record }
             }
             respond(ticket, .done)
+        case .streamBudget:
+            respond(ticket, .bytes(Array(String(worker.nodeLoad.streamBudget(worker.limits)).utf8)))
         case .report: respond(ticket, .bytes(worker.port.connectorReport(of: queue.clientID)))
         }
         if !isSent { respond(ticket, .refused(.busy)) }

@@ -67,10 +67,12 @@ extension Worker {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
         if result.isSessionPresent { checkResumedDeliveries(session) }
-        finishConnect(session, sessionPresent: result.isSessionPresent)
+        finishConnect(
+            session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }
         grantCredit(session, restarts: true)
         restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
+        if result.hasReplays { streamReaders().restore(session) }
     }
 }

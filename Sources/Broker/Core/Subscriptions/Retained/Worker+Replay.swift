@@ -13,7 +13,7 @@ extension Worker {
     func mayReplay(_ entry: SubscribeTask.Entry, _ session: SessionHandle) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
         guard settings.retainEnabled, settings.retainedMatchesMax > 0,
-            SharedName(entry.filter) == nil
+            !entry.isReplay, SharedName(entry.filter) == nil
         else { return false }
         switch entry.options.retainHandling {
         case .send: return true
@@ -272,6 +272,7 @@ extension Worker {
 
     /// Resumes waiting replays after the client has consumed some messages.
     func resumeReplays(_ session: SessionHandle) {
+        streams?.resume(session)
         guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
         for task in replays.takeWaitingForClient(session) { requestNextPage(task, session) }
     }

@@ -20,10 +20,28 @@ final class SubscribeTask {
         /// Whether the subscription is reserved in the tenant's quota, until its range counts it.
         var isReserved = false
         var isSharedReserved = false
+        /// Whether the filter reads a stream, and its state in a valid SUBSCRIBE.
+        var isReplay = false
+        var replay: ReplayRequest?
+        /// Why a replay was refused, for the log.
+        var refusal: String?
+
+        var changesRoute: Bool { !code.isFailure && !isReplay }
+
+        /// What an authorizer is asked about.
+        var accessFilters: [[UInt8]] {
+            replay.map { [$0.filter.accessTopic, $0.filter.inner] } ?? [
+                SharedName(filter)?.filter ?? filter
+            ]
+        }
+
+        mutating func refuse(_ code: ReasonCode, _ reason: String) {
+            (self.code, refusal) = (code, reason)
+        }
 
         /// Whether the filter and its options ask for retained messages.
         var mayMatchRetained: Bool {
-            !SharedName.hasPrefix(filter) && options.retainHandling != .doNotSend
+            !isReplay && !SharedName.hasPrefix(filter) && options.retainHandling != .doNotSend
         }
         /// The QoS that SUBACK grants. It has no meaning if `code` is a failure.
         var grantedQoS: QoS { QoS(rawValue: code.rawValue & 3) ?? .atMostOnce }

@@ -79,6 +79,7 @@ extension Worker {
         reportResponse(task, session)
         reportRefusedFilters(task, session)
         if task.isSubscribe { grantJoined(task, session) }
+        streams?.start(task, session)
         // Send the retained messages right after the SUBACK, before reading more input, as far as
         // the client can accept them immediately.
         task.replaying = 1
@@ -100,7 +101,9 @@ extension Worker {
     private func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
             let exhausted = task.refusedFor ?? task.exhausted
-            let cause = EventCause.filterRefusal(entry.code, exhausted: exhausted)
+            let cause =
+                entry.refusal.map { EventCause($0) }
+                ?? EventCause.filterRefusal(entry.code, exhausted: exhausted)
             report(.subscribeRefused, session, because: cause) {
                 .packet(
                     .subscribeRefused(

@@ -32,16 +32,14 @@ extension Worker {
             subscriptionID: packet.subscriptionID)
         var position = 0
         while let entry = packet.next(bytes, &position) {
-            let code = authorize(entry, packet, bytes, settings, session)
+            let judged = judge(entry, packet, bytes, settings, session)
+            let code = judged.code
             if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return }
             if session.pointee.contradictsConnack(code) {
                 refuseContradiction(code, bytes.array(entry.filter), session)
                 return
             }
-            task.entries.append(
-                SubscribeTask.Entry(
-                    filter: bytes.array(entry.filter), options: options(of: entry, bytes, session),
-                    code: code))
+            task.entries.append(judged)
         }
         guard queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
@@ -53,6 +51,27 @@ extension Worker {
         } else {
             subscribeTransient(task, session)
         }
+    }
+
+    private func judge(
+        _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
+        _ settings: TenantSettings, _ session: SessionHandle
+    ) -> SubscribeTask.Entry {
+        let (filter, options) = (bytes.array(entry.filter), options(of: entry, bytes, session))
+        func check(_ filter: RawSpan) -> ReasonCode {
+            authorize(filter, options.maximumQoS, packet, settings, session)
+        }
+        if filter.first == UInt8(ascii: "$"),
+            ReplayFilter.hasPrefix(SharedName(filter)?.filter ?? filter),
+            (try? TopicFilter.parse(bytes, entry.filter, .protocolLimits)) != nil,
+            let replay = streamReaders().entry(
+                for: filter, options, offset: packet.userProperty("stream-offset", in: bytes),
+                session, authorize: check)
+        {
+            return replay
+        }
+        return SubscribeTask.Entry(
+            filter: filter, options: options, code: check(bytes.extracting(entry.filter.range)))
     }
 
     /// A bridge must not get its own messages back, and must see which ones are retained.
@@ -89,7 +108,7 @@ extension Worker {
 
     /// The SUBACK code of one filter, based on the checks that can run before any state changes.
     private func authorize(
-        _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
+        _ bytes: RawSpan, _ maximumQoS: QoS, _ packet: SubscribePacket,
         _ settings: TenantSettings, _ session: SessionHandle
     ) -> ReasonCode {
         if isInUse(packet.packetID, session) { return .packetIdentifierInUse }
@@ -98,7 +117,7 @@ extension Worker {
         }
         let filter: TopicFilter
         do throws(TopicFault) {
-            filter = try TopicFilter.parse(bytes, entry.filter, settings.topicLimits)
+            filter = try TopicFilter.parse(bytes, ByteRange(whole: bytes), settings.topicLimits)
         } catch {
             return .topicFilterInvalid
         }
@@ -112,8 +131,7 @@ extension Worker {
                     || settings.mqtt3SharedSubscriptionEnabled)
             if !isEnabled { return .sharedSubscriptionsNotSupported }
         }
-        let qos = min(
-            entry.options.maximumQoS, QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce)
+        let qos = min(maximumQoS, QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce)
         let code = ReasonCode.granted(qos)
         let inner = bytes.extracting(filter.filter.range)
         return permitsSubscribe(inner, qos, isShared: filter.share != .none, session)

@@ -11,8 +11,9 @@ import Policy
 extension Worker {
     func subscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
         task.waiting = 1
+        streams?.subscribe(task, session)
         putSubscriptions(
-            task, task.entries.indices.filter { !task.entries[$0].code.isFailure }, session)
+            task, task.entries.indices.filter { task.entries[$0].changesRoute }, session)
         arrived(task)
     }
 

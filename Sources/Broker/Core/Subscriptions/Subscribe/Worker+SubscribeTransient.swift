@@ -8,7 +8,8 @@ extension Worker {
     func subscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
         let settings = tenants[session.pointee.tenant].pointee.settings
         task.waiting = 1
-        for position in task.entries.indices where !task.entries[position].code.isFailure {
+        streams?.subscribe(task, session)
+        for position in task.entries.indices where task.entries[position].changesRoute {
             let filter = task.entries[position].filter
             let isFull = session.pointee.filters.count >= settings.topicFiltersPerSessionMax
             let exhausted = isFull ? nil : takeSubscription(filter, session)

@@ -61,7 +61,8 @@ extension Worker {
 
     func unsubscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
         task.waiting = 1
-        for position in task.entries.indices where !task.entries[position].code.isFailure {
+        streams?.unsubscribe(task, session)
+        for position in task.entries.indices where task.entries[position].changesRoute {
             if leaveFilter(task.entries[position].filter, session) {
                 reportRoute(task, position, session)
             } else {
@@ -120,11 +121,11 @@ extension Worker {
     // MARK: Persistent sessions
 
     private func unsubscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
-        let valid = task.entries.indices.filter { !task.entries[$0].code.isFailure }
-        guard !valid.isEmpty else {
-            respond(task, session)
-            return
-        }
+        task.waiting = 1
+        defer { arrived(task) }
+        streams?.unsubscribe(task, session)
+        let valid = task.entries.indices.filter { task.entries[$0].changesRoute }
+        guard !valid.isEmpty, find(task.session) != nil else { return }
         task.charge = subscribing.charge(valid.count, to: session.pointee.tenant)
         removeSubscriptions(task, valid, session)
     }

@@ -75,6 +75,7 @@ enum Operation {
     case groupAcknowledge(GroupMembership, [AcknowledgeCommand.Entry])
     /// Fetches the next page of a resumed session's subscriptions.
     case sessionSubscriptions(SessionRef, skip: Int)
+    indirect case stream(StreamOperation)
     /// Part of an admin request.
     case admin(AdminTask)
     case flappingBan(FlapReport)
@@ -87,6 +88,7 @@ enum Operation {
         if case .route = self { return true }
         if case .storedSubscription = self { return true }
         if case .groupJoin = self { return true }
+        if case .stream(.close) = self { return true }
         return false
     }
 }

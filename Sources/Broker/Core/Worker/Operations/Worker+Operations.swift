@@ -118,6 +118,7 @@ extension Worker {
         case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
+        case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)

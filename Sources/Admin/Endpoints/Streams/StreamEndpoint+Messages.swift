@@ -1,0 +1,139 @@
+import Base
+import JSONCoding
+import MQTT
+import NodeAPI
+import Policy
+import SinkRuntime
+import Sinks
+
+/// The messages of a stream, and series of their numbers.
+extension StreamEndpoint {
+    /// A page ends with the message that passes this size.
+    private static let pageBytes = 4 << 20
+
+    static func messages(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "filter", "start", "until", "order", "limit", "cursor")
+        var query = try query(request)
+        guard [nil, "oldest", "newest"].contains(request.query("order")) else {
+            throw invalid("order", "oldest or newest")
+        }
+        (query.isNewestFirst, query.messagesMax) = (
+            request.query("order") == "newest", try request.limit()
+        )
+        let record = try find(request).record
+        let page = try await run(request) { [query] in
+            var search = try StreamSearch(query, in: record, $0)
+            var (items, bytes) = ([JSONValue](), 0)
+            while items.count < query.messagesMax, bytes < pageBytes, let found = try search.next()
+            {
+                items.append(json(found))
+                bytes += found.message.byteCount
+            }
+            return json(items, search)
+        }
+        return .json(page)
+    }
+
+    static func series(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "filter", "field", "start", "until", "step", "cursor")
+        var query = try query(request)
+        let start = (request.query("start") ?? "1h").trimmingPrefix("since=")
+        guard let since = WallTime(moment: String(start), now: request.wallTime) else {
+            throw invalid("start", momentForms)
+        }
+        (query.start, query.until) = (
+            "\(since.milliseconds)", query.until ?? request.wallTime.advanced(bySeconds: 1)
+        )
+        let field: NumericField
+        do { field = try NumericField(request.query("field") ?? "payload") } catch {
+            throw invalid("field", "a field such as payload.temperature, but it \(error.problem)")
+        }
+        let step = request.query("step").map {
+            UInt64(min(max((Units.duration($0) ?? .zero) / .milliseconds(1), 0), 1e15))
+        }
+        let record = try find(request).record
+        let page = try await run(request) { [query] administration -> JSONValue? in
+            var search = try StreamSearch(query, in: record, administration)
+            guard var series = StreamSeries(search.times, step: step) else { return nil }
+            while let message = try search.next()?.message {
+                if let value = field.value(in: message) {
+                    series.add(value, at: message.time.milliseconds)
+                }
+            }
+            return json(series.points.map(json), search).adding([
+                "stepMilliseconds": .number(series.step)
+            ])
+        }
+        guard let page else {
+            throw invalid(
+                "step",
+                "a duration such as 5m that divides the time into at most \(StreamSeries.stepsMax) steps"
+            )
+        }
+        return .json(page)
+    }
+
+    private static func query(_ request: AdminRequest) throws(Problem) -> StreamSearch.Query {
+        var query = StreamSearch.Query()
+        if let filter = request.query("filter") {
+            query.filter = Array(filter.utf8)
+            let parsed = query.filter.withRawSpan {
+                try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)
+            }
+            guard let parsed, parsed.share == .none else {
+                throw invalid("filter", "a topic filter; in a URL, write + as %2B and # as %23")
+            }
+        }
+        query.until = request.query("until").flatMap { WallTime(moment: $0, now: request.wallTime) }
+        guard query.until != nil || request.query("until") == nil else {
+            throw invalid("until", momentForms)
+        }
+        (query.start, query.cursor) = (
+            request.query("start") ?? query.start, request.query("cursor")
+        )
+        return query
+    }
+
+    private static func invalid(_ name: String, _ valid: String) -> Problem {
+        .badRequest("queryInvalid", "'\(name)' must be \(valid)")
+    }
+
+    private static func json(_ items: [JSONValue], _ search: StreamSearch) -> JSONValue {
+        .fields([
+            "items": .list(items), "gap": .flag(search.hasGap),
+            "cursor": search.cursor.map { .text($0) },
+        ])
+    }
+
+    private static func json(_ point: StreamSeries.Point) -> JSONValue {
+        [
+            "time": .number(point.time), "count": .integer(point.count),
+            "min": .decimal(point.minimum),
+            "max": .decimal(point.maximum), "sum": .decimal(point.sum),
+            "mean": .decimal(point.sum / Double(point.count)),
+        ]
+    }
+
+    private static func json(_ found: StreamSearch.Found) -> JSONValue {
+        let message = found.message
+        let (text, properties) = (
+            String(validating: message.payload, as: UTF8.self),
+            AdminProperties(encoded: message.properties)
+        )
+        let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
+            ["name": .text(pair.name.text), "value": .text(pair.value.text)]
+        }
+        return .fields([
+            "position": .text(found.position), "publishedAt": JSONValue(message.time),
+            "topic": .text(message.topic.text),
+            "publisher": .text(message.clientID.text), "qos": .integer(Int(message.qos.rawValue)),
+            "retain": .flag(message.retain),
+            text == nil ? "payloadBase64" : "payload": .text(text ?? message.payload.base64),
+            "payloadBytes": .integer(message.payload.count),
+            "userProperties": pairs.isEmpty ? nil : .list(pairs),
+            "contentType": properties?.contentType.map { .text($0.text) },
+            "responseTopic": properties?.responseTopic.map { .text($0.text) },
+            "correlationDataBase64": properties?.correlationData.map { .text($0.base64) },
+        ])
+    }
+}

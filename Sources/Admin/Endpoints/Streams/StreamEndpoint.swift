@@ -1,0 +1,125 @@
+import Base
+import JSONCoding
+import NodeAPI
+import Policy
+import SinkRuntime
+import Sinks
+
+/// Endpoints for the streams of a tenant.
+enum StreamEndpoint {
+    private struct Purge: Decodable {
+        let before: JSONValue
+    }
+
+    private static let one = "/api/v1/streams/{name}"
+    static let routes = [
+        Route("GET", "/api/v1/streams", role: .viewer, scope: .tenant, list),
+        Route("GET", one, role: .viewer, scope: .tenant, show),
+        Route("PUT", one, role: .admin, scope: .tenant, put),
+        Route("DELETE", one, role: .admin, scope: .tenant, delete),
+        Route("GET", one + "/messages", role: .viewer, scope: .tenant, messages),
+        Route("GET", one + "/series", role: .viewer, scope: .tenant, series),
+        Route("POST", one + "/purge", role: .operator, scope: .tenant, purge),
+    ]
+
+    static func find(_ request: AdminRequest) throws(Problem) -> Versioned<StoredStream> {
+        let (name, tenant) = (request.parameters[0], try request.tenant())
+        guard let found = try request.storedConfiguration().stream(name, in: tenant) else {
+            throw .notFound("stream '\(name)' of tenant '\(tenant)'")
+        }
+        return found
+    }
+
+    static func run<Value: Sendable>(
+        _ request: AdminRequest, _ body: @escaping @Sendable (StreamAdministration) throws -> Value
+    ) async throws(Problem) -> Value {
+        do {
+            return try await StreamAdministration.run(on: request.client.adminGateway, body)
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "topic")
+        let scope: StoredConfiguration.Scope =
+            try request.tenantOrCluster().map { .only($0) } ?? .all
+        let topic = request.query("topic").map { Array($0.utf8) }
+        let stored = try request.storedConfiguration().streams(in: scope).filter {
+            topic.map($0.record.keeps) ?? true
+        }
+        let statuses = stored.isEmpty ? [] : try await run(request) { $0.status(of: stored) }
+        return .json(["items": .list(statuses.map(json))] as JSONValue)
+    }
+
+    private static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let stored = try find(request)
+        return .versioned(
+            json(try await run(request) { $0.status(of: [stored])[0] }), stored.revision)
+    }
+
+    private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        try request.requireJSON()
+        let (tenant, condition) = (try request.tenant(), try request.condition())
+        let record: StoredStream
+        do {
+            record = try StoredStream(
+                request.parameters[0], in: tenant, number: SecureRandom.uint64() >> 16,
+                json: request.body)
+        } catch {
+            throw Problem(SinkError(.definitionInvalid, error.description))
+        }
+        let (status, isNew) = try await run(request) { try $0.put(record, if: condition) }
+        return .versioned(json(status), status.revision, status: isNew ? .created : .ok)
+    }
+
+    private static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (record, condition) = (try find(request).record, try request.condition())
+        try await run(request) { try $0.delete(record, if: condition) }
+        return .nothing
+    }
+
+    private static func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (record, before) = (try find(request).record, try request.decode(Purge.self).before)
+        let text = before.text ?? before.integer.map(String.init) ?? ""
+        let time = WallTime(moment: text, now: request.wallTime)
+        guard time != nil || text == "now" else { throw .member("before", "now, " + momentForms) }
+        try await run(request) { try $0.purge(record, before: time) }
+        return try await show(request)
+    }
+
+    static let momentForms =
+        "an age such as 15m, a date such as 2026-12-27T09:30:00Z, or milliseconds since 1970"
+
+    private static func json(_ status: StreamStatus) -> JSONValue {
+        let record = status.record
+        let partitions = status.partitions.map {
+            JSONValue.fields([
+                "partition": .integer($0.number), "firstOffset": .number($0.first),
+                "nextOffset": .number($0.end),
+                "messages": .number($0.messages), "bytes": .number($0.bytes),
+                "oldestAt": $0.oldestAt.map { .number($0) },
+            ])
+        }
+        let definition: JSONValue = [
+            "topics": .list(record.topics.map(JSONValue.text)), "key": .text(record.keyText),
+            "partitions": .integer(record.partitions),
+            "keep": [
+                "age": .text(Units.text(duration: record.age)),
+                "bytes": .text(Units.text(bytes: record.bytes)),
+            ],
+        ]
+        return .fields([
+            "name": .text(record.name), "tenant": .text(record.tenant.text),
+            "revision": .number(status.revision),
+            "state": .text(status.state.rawValue), "definition": definition,
+            "messages": .number(status.messages),
+            "bytes": .number(status.bytes), "oldestAt": status.oldestAt.map { .number($0) },
+            "partitions": .list(partitions),
+        ])
+    }
+}

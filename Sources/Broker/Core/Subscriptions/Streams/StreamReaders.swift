@@ -1,0 +1,237 @@
+import Base
+import Inbox
+import Policy
+
+/// Replays streams to the connections of one worker.
+///
+/// ```
+///   tenant's window -> read a page -> write it to the client, or feed it to its queue
+///         ^                                |
+///         +---- more, or woken by the `PartitionTail` of a finished partition
+/// ```
+/// History and live messages have separate windows, so that long replays do not delay live readers.
+/// Owned by a worker, which creates it for its first replay. Bounded by `tenantReplaysMax`.
+final class StreamReaders {
+    /// The replays of one tenant on one worker.
+    static var tenantReplaysMax: Int { 65_536 }
+    /// Less than `RangeLimits.retryAfter`, so that a waiting tail does not look like a lost query.
+    private static var tickInterval: Duration { .milliseconds(400) }
+    /// After this many ticks, all readers look at their partitions. A persistent reader of a silent
+    /// key then stores its progress, before retention passes its cursor.
+    private static var ticksPerReview: UInt32 { 750 }
+    /// The readers that are behind divide this many bytes among their pages.
+    private static var sharedPageBytes: Int { 1 << 20 }
+    private static var pageBytesMin: Int { 16 << 10 }
+
+    @OwningWorker var worker: Worker
+    var scratch = ByteWriter(capacity: 512)
+    private var bySession: [SessionRef: [StreamSubscription]] = [:]
+    private var countByTenant: [Int32: Int] = [:]
+    private var lastSerial: UInt64 = 0
+    /// For history and for live reads.
+    private var windows = [2, 128].map { TenantWindows<StreamSubscription>(limit: $0) }
+    /// The subscriptions that share each read in flight.
+    private var reads:
+        [StreamRead: [(subscription: StreamSubscription, window: Int, charge: WindowCharge)]] = [:]
+    private var tails: [SessionName: PartitionTail] = [:]
+    private var delayed: [StreamSubscription] = []
+    private var hasTimer = false
+    private var ticks: UInt32 = 0
+
+    init(_ worker: Worker) { self.worker = worker }
+
+    // MARK: Subscriptions
+
+    func subscriptions(of session: SessionRef) -> [StreamSubscription] { bySession[session] ?? [] }
+    func count(of tenant: TenantSlot) -> Int { countByTenant[tenant.index] ?? 0 }
+
+    func subscription(_ filter: [UInt8], of session: SessionRef) -> StreamSubscription? {
+        bySession[session]?.first { $0.stored.subscription.filter == filter }
+    }
+
+    /// A repeated subscription only changes its options.
+    func add(_ replay: StoredReplay, _ session: SessionHandle) {
+        if let old = subscription(replay.subscription.filter, of: session.ref) {
+            if old.stored.cursor.layout == replay.cursor.layout {
+                return old.stored.subscription = replay.subscription
+            }
+            end(old)
+        }
+        lastSerial += 1
+        let tenant = worker.tenants.name(of: session.pointee.tenant)
+        guard let new = StreamSubscription(replay, serial: lastSerial, session, tenantName: tenant)
+        else { return }
+        bySession[session.ref, default: []].append(new)
+        countByTenant[new.tenant.index, default: 0] += 1
+        worker.metrics.streamReaders &+= 1
+        schedule(new)
+        armTimer()
+    }
+
+    func end(_ subscription: StreamSubscription) {
+        guard exchange(&subscription.phase, with: .ended) != .ended else { return }
+        bySession[subscription.session]?.removeAll { $0 === subscription }
+        if bySession[subscription.session]?.isEmpty == true {
+            bySession[subscription.session] = nil
+        }
+        countByTenant[subscription.tenant.index]? -= 1
+        worker.metrics.streamReaders &-= 1
+        for partition in subscription.reader.partitions
+        where subscription.parked & 1 << partition != 0 {
+            tails[subscription.reader.name(of: partition)]?.remove(subscription)
+        }
+    }
+
+    func remove(_ session: SessionRef) { for one in subscriptions(of: session) { end(one) } }
+
+    // MARK: Scheduling
+
+    func schedule(_ subscription: StreamSubscription) {
+        guard subscription.phase != .ended else { return }
+        subscription.phase = subscription.reader.isAtEnd ? .idle : .busy
+        guard subscription.phase == .busy else { return }
+        windows[subscription.isLive ? 1 : 0].wait(
+            subscription, of: subscription.tenant, now: worker.now)
+    }
+
+    func delay(_ subscription: StreamSubscription, as phase: StreamSubscription.Phase) {
+        guard subscription.phase != .ended else { return }
+        subscription.phase = phase
+        if !exchange(&subscription.awaitsTick, with: true) { delayed.append(subscription) }
+    }
+
+    /// Call this when a client has taken some of its messages.
+    func resume(_ session: SessionHandle) {
+        guard !delayed.isEmpty else { return }
+        for one in subscriptions(of: session.ref)
+        where one.phase == .blocked && hasRoom(one, session) { schedule(one) }
+    }
+
+    /// Starts the reads for which the windows have room. Call this at the end of a turn.
+    func advance() {
+        for window in windows.indices where windows[window].hasWaiters {
+            while let next = windows[window].next(now: worker.now) {
+                guard next.phase == .busy, let session = worker.find(next.session) else { continue }
+                hasRoom(next, session) ? read(next, in: window) : delay(next, as: .blocked)
+            }
+        }
+    }
+
+    private func armTimer() {
+        guard !bySession.isEmpty, !exchange(&hasTimer, with: true) else { return }
+        _ = worker.timers.schedule(
+            at: worker.now + Self.tickInterval, token: 0, kind: TimerKind.streams.rawValue)
+    }
+
+    func tick() {
+        (hasTimer, ticks) = (false, ticks &+ 1)
+        for one in exchange(&delayed, with: []) {
+            one.awaitsTick = false
+            if one.phase == .blocked || one.phase == .failed { schedule(one) }
+        }
+        tails = tails.filter { !$0.value.isEmpty }
+        // The order of a dictionary differs between runs, and simulations must repeat exactly.
+        for tail in tails.values.sorted(by: {
+            $0.name.clientID.lexicographicallyPrecedes($1.name.clientID)
+        }) {
+            ticks % Self.ticksPerReview == 0 ? wake(tail, to: tail.offset, tags: nil) : watch(tail)
+        }
+        armTimer()
+    }
+
+    // MARK: Reading
+
+    func send(_ query: InboxQuery, to name: SessionName, _ operation: StreamOperation) -> Bool {
+        worker.sendQuery(.inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
+    }
+
+    private func read(_ subscription: StreamSubscription, in window: Int) {
+        guard
+            var read = subscription.reader.nextRead(
+                messagesMax: subscription.pageMessages, now: .zero)
+        else {
+            return subscription.phase = .idle
+        }
+        let behind = 1 + windows[0].waiterCount + delayed.count
+        while read.bytesMax > Self.pageBytesMin,
+            window == 1 || read.bytesMax * behind > Self.sharedPageBytes
+        {
+            read.bytesMax /= 2
+        }
+        var query = read
+        query.now = worker.messageTime
+        guard reads[read] != nil || send(.streamRead(query), to: read.partition, .read(read)) else {
+            return delay(subscription, as: .failed)
+        }
+        reads[read, default: []].append(
+            (subscription, window, windows[window].charge(1, to: subscription.tenant)))
+    }
+
+    /// `result` is empty if the range has not responded.
+    func complete(_ operation: StreamOperation, _ result: [UInt8]) {
+        switch operation {
+        case .state(let task, let entry, let partition):
+            stateReceived(.decode(result), of: partition, task, entry)
+        case .open(let task, let entry): opened(result, task, entry)
+        case .close(let task): if let task { closed(result, task) }
+        case .restore(let session):
+            worker.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
+        case .read(let read): readDone(read, result)
+        case .feed(let subscription, let cursor): fed(subscription, to: cursor, .decode(result))
+        case .tail(let tail, let offset):
+            guard offset == tail.offset else { return }
+            if let news = StreamNews.decode(result), news.end != offset {
+                wake(tail, to: news.end, tags: news.tags)
+            } else if InboxResult.status(of: result) == .noSession {
+                wake(tail, to: offset, tags: nil)
+            }
+        }
+    }
+
+    private func readDone(_ read: StreamRead, _ result: [UInt8]) {
+        let page = StreamPage.decode(result)
+        for var reader in reads.removeValue(forKey: read) ?? [] {
+            windows[reader.window].release(&reader.charge)
+            let subscription = reader.subscription
+            guard subscription.phase == .busy, let session = worker.find(subscription.session)
+            else { continue }
+            if let page {
+                deliver(page, subscription, session)
+            } else if InboxResult.status(of: result) == .noSession {
+                streamDeleted(subscription, session)
+            } else {
+                delay(subscription, as: .failed)
+            }
+        }
+    }
+
+    // MARK: Tails
+
+    /// Parks the subscription if its last page has reached the end of the partition.
+    func parkIfAtEnd(_ subscription: StreamSubscription) {
+        let partition = subscription.reader.current
+        guard subscription.reader.isAtEnd(of: partition), subscription.parked & 1 << partition == 0,
+            subscription.phase != .ended
+        else { return }
+        let name = subscription.reader.name(of: partition)
+        let tail = tails[name] ?? PartitionTail(name, partition: partition)
+        let wasEmpty = tail.isEmpty
+        guard tail.park(subscription) else { return subscription.reader.resume(partition) }
+        tails[name] = tail
+        if wasEmpty { watch(tail) }
+    }
+
+    private func wake(_ tail: PartitionTail, to end: UInt64, tags: [UInt32]?) {
+        for one in tail.advance(to: end, tags: tags) where one.phase == .idle { schedule(one) }
+        if !tail.isEmpty { watch(tail) }
+    }
+
+    /// If the query fails, the next tick sends another.
+    private func watch(_ tail: PartitionTail) {
+        lastSerial += 1
+        let query = StreamTail(
+            tail.name, offset: tail.offset, worker: worker.address,
+            serial: UInt32(truncatingIfNeeded: lastSerial))
+        _ = send(.streamTail(query), to: tail.name, .tail(tail, offset: tail.offset))
+    }
+}

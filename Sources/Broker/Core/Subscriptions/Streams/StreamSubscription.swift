@@ -1,0 +1,58 @@
+import Base
+import Inbox
+import MQTT
+import Policy
+
+/// One connection's replay of a stream. It holds no message: what the client cannot take now is
+/// read again later. Owned by `StreamReaders`.
+final class StreamSubscription {
+    enum Phase {
+        /// It is at the end of its partitions, or about to be scheduled.
+        case idle
+        /// It waits for its tenant's window, for a page or for a feed.
+        case busy
+        /// It waits for its client, or after a failure for the next tick.
+        case blocked, failed
+        case ended
+    }
+
+    /// Orders the subscriptions of a worker.
+    let serial: UInt64
+    let session: SessionRef
+    let tenant: TenantSlot
+    let filter: ReplayFilter
+    /// For a persistent session, the cursor is the one that its inbox has.
+    var stored: StoredReplay
+    var reader: StreamReader
+    var phase = Phase.idle
+    /// Whether the last page reached the end of its partition.
+    var isLive = false
+    /// Whether the next tick looks at it.
+    var awaitsTick = false
+    /// Bit n is set while the `PartitionTail` of partition n has this subscription.
+    var parked: UInt64 = 0
+    /// The sequence of the last message that was fed to the session's queue, and when.
+    var fedThrough: UInt64 = 0
+    var fedAt = Instant.zero
+    /// A power of two, so that readers at the same position can share a read.
+    private(set) var pageMessages = 32
+
+    init?(_ stored: StoredReplay, serial: UInt64, _ session: SessionHandle, tenantName: [UInt8]) {
+        guard let filter = ReplayFilter(stored.subscription.filter) else { return nil }
+        (self.serial, self.session, tenant) = (serial, session.ref, session.pointee.tenant)
+        (self.filter, self.stored) = (filter, stored)
+        reader = StreamReader(stored.cursor, tenant: tenantName, filter: filter.inner)
+    }
+
+    var options: SubscriptionOptions { SubscriptionOptions(rawValue: stored.subscription.options) }
+
+    /// Adapts the size of a page to what the client takes at once.
+    func recordPage(taken: Int, isCutShort: Bool, isLast: Bool) {
+        isLive = isLast && !isCutShort
+        if isCutShort {
+            while pageMessages > 16, pageMessages >= 2 * taken { pageMessages /= 2 }
+        } else if !isLast {
+            pageMessages = min(2 * pageMessages, StreamLimits.pageMessages)
+        }
+    }
+}

@@ -1,0 +1,191 @@
+import ArgumentParser
+import JSONCoding
+
+/// `apus ctl streams`.
+struct StreamsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "streams", abstract: "Keep the history of topics, and read it.",
+        subcommands: [
+            Define.self, List.self, Show.self, Read.self, Series.self, Purge.self, Delete.self,
+        ])
+
+    /// The stream that a subcommand is about.
+    struct Target: ParsableArguments {
+        @Argument(help: "The name of the stream.") var name: String
+        @OptionGroup var tenant: TenantOption
+
+        var path: APIPath { tenant.add(to: APIPath("streams", name)) }
+        func path(_ part: String) -> APIPath { tenant.add(to: APIPath("streams", name, part)) }
+    }
+
+    /// `apus ctl streams set`.
+    struct Define: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set", abstract: "Create a stream, or change the given parts of one.")
+
+        @OptionGroup var target: Target
+        @Option(help: "A filter of the topics to keep. May be repeated.") var topic: [String] = []
+        @Option(help: "What is indexed: topic, or a level such as topic[1]. (default: topic)")
+        var key: String?
+        @Option(help: "The number of partitions. (default: 1)") var partitions: String?
+        @Option(help: "How long messages are kept. (default: 7d)") var age: String?
+        @Option(help: "How much is kept. (default: 1GiB)") var bytes: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let before = try api.current(target.path)
+            let old = before?["definition"]
+            guard old != nil || !topic.isEmpty else {
+                throw CtlError(.usage, "a new stream needs --topic, such as 'devices/#'")
+            }
+            let keep = JSONValue.fields([
+                "age": age.json ?? old?["keep"]?["age"],
+                "bytes": bytes.json ?? old?["keep"]?["bytes"],
+            ])
+            let body = JSONValue.fields([
+                "topics": topic.isEmpty ? old?["topics"] : .list(topic.map(JSONValue.text)),
+                "key": key.json ?? old?["key"], "partitions": partitions.json ?? old?["partitions"],
+                "keep": keep,
+            ])
+            let stored = try api.send(.put, target.path, body: body)
+            return .state(
+                "The stream \(stored.cell("name"))", is: "stored",
+                already: stored.agrees(with: before, in: "revision"), json: stored)
+        }
+    }
+
+    /// `apus ctl streams list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the streams with their sizes.")
+
+        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let response = try api.send(.get, APIPath("streams").with(["tenant": tenant]))
+            let columns: CtlReport.Columns = [
+                "NAME": "name", "TENANT": "tenant", "STATE": "state", "MESSAGES": "messages",
+                "BYTES": "bytes", "OLDEST": "oldestAt",
+            ]
+            return CtlReport(
+                json: response, text: CtlReport.table(try response.items("items"), columns))
+        }
+    }
+
+    /// `apus ctl streams show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the definition and each partition.")
+
+        @OptionGroup var target: Target
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let status = try api.send(.get, target.path)
+            let columns: CtlReport.Columns = [
+                "PARTITION": "partition", "FIRST": "firstOffset", "NEXT": "nextOffset",
+                "MESSAGES": "messages", "BYTES": "bytes",
+                "OLDEST": "oldestAt",
+            ]
+            let table = CtlReport.table(try status.items("partitions"), columns)
+            return CtlReport(
+                json: status, text: status.details(without: ["partitions"]) + "\n\n" + table)
+        }
+    }
+
+    /// `apus ctl streams read`.
+    struct Read: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List stored messages by filter and time.")
+
+        @OptionGroup var target: Target
+        @Option(help: "A topic filter.") var filter: String?
+        @Option(help: "earliest, since=15m, since=DATE, last=N or after=POSITION.") var start:
+            String?
+        @Option(help: "Only messages before this date, or older than this duration.") var until:
+            String?
+        @Flag(help: "Begin with the newest message.") var newest = false
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let path = target.path("messages").with([
+                "filter": filter, "start": start, "until": until, "order": newest ? "newest" : nil,
+            ])
+            return try page.list(
+                api, path,
+                [
+                    "POSITION": "position", "PUBLISHED": "publishedAt", "TOPIC": "topic",
+                    "BYTES": "payloadBytes", "PAYLOAD": "payload",
+                ])
+        }
+    }
+
+    /// `apus ctl streams series`.
+    struct Series: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Aggregate a number in the messages over time.")
+
+        @OptionGroup var target: Target
+        @Option(help: "A topic filter.") var filter: String?
+        @Option(help: "The number, such as payload.temperature. (default: payload)") var field:
+            String?
+        @Option(help: "A date, or a duration before now. (default: 1h)") var start: String?
+        @Option(help: "The end, in the same form. (default: now)") var until: String?
+        @Option(help: "The length of a step, such as 5m.") var step: String?
+        @Option(help: "Continue a long search.") var cursor: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let path = target.path("series").with([
+                "filter": filter, "field": field, "start": start, "until": until, "step": step,
+                "cursor": cursor,
+            ])
+            let response = try api.send(.get, path)
+            let columns: CtlReport.Columns = [
+                "TIME": "time", "COUNT": "count", "MIN": "min", "MEAN": "mean", "MAX": "max",
+            ]
+            let more = response["cursor"]?.text.map {
+                "The search has not finished: continue with --cursor=\($0)"
+            }
+            return CtlReport(
+                json: response, text: CtlReport.table(try response.items("items"), columns),
+                notes: [more, response["gap"] == .flag(true) ? PageOptions.gapWarning : nil]
+                    .compactMap { $0 })
+        }
+    }
+
+    /// `apus ctl streams purge`.
+    struct Purge: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete the older messages of a stream.")
+
+        @OptionGroup var target: Target
+        @Option(help: "A date, an age such as 12h, or now for all messages.") var before: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let status = try api.send(.post, target.path("purge"), body: ["before": .text(before)])
+            return CtlReport(
+                json: status,
+                text:
+                    "Messages left in the stream \(status.cell("name")): \(status.cell("messages"))."
+            )
+        }
+    }
+
+    /// `apus ctl streams delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a stream with its messages.")
+
+        @OptionGroup var target: Target
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try api.send(.delete, target.path)
+            return .done("deleted", "The stream \(target.name)")
+        }
+    }
+}

@@ -1,0 +1,70 @@
+import Base
+import KV
+
+/// Keeps the positions of the persistent sessions and sinks that read streams. A session's owner
+/// reads a page, and queues it with the same command that moves the cursor.
+extension InboxMachine {
+    func feed(_ command: FeedCommand, _ position: ApplyPosition, _ output: MachineOutput) {
+        guard position.version >= .budgets else { return output.result.append(status: .malformed) }
+        guard let index = owned(command.session, command.ownerEpoch, output) else { return }
+        let filter = command.replay.subscription.filter
+        let old = extras(index).replays.first { $0.subscription.filter == filter }
+        var new = command.replay
+        switch command.action {
+        case .open:
+            guard old != nil || extras(index).replays.count < StreamLimits.replaysMax else {
+                return output.result.append(status: .quotaExceeded)
+            }
+            if let old, old.cursor.layout == new.cursor.layout { new.cursor = old.cursor }
+            setReplay(new, of: index, filter, output)
+        case .close: setReplay(nil, of: index, filter, output)
+        case .advance(let expected, let insert):
+            guard let old else { return output.result.append(status: .noSession) }
+            let isQueued =
+                old.cursor == expected && hasRoomForFeed(index)
+                && insert.dropFirst(2).withUnsafeBytes {
+                    enqueueAll(FieldReader($0), for: index, position, output)
+                }
+            new = StoredReplay(old.subscription, isQueued ? new.cursor : old.cursor)
+            if isQueued { setReplay(new, of: index, filter, output) }
+        }
+        output.result.append(status: .ok)
+        new.cursor.encode(into: &output.result)
+        output.result.append(bigEndian: sessions[index].pointee.nextSequence - 1)
+    }
+
+    /// At least half of the queue is left to the session's other subscriptions.
+    private func hasRoomForFeed(_ index: Int32) -> Bool {
+        guard let queue = sessions[index].pointee.queue, queue.messages > 0 else { return true }
+        return queue.messages < StreamLimits.fedMessages && queue.bytes < StreamLimits.fedBytes
+            && queue.isBelowHalf(sessions[index].pointee.limits)
+    }
+
+    private func setReplay(
+        _ replay: StoredReplay?, of index: Int32, _ filter: [UInt8], _ output: MachineOutput
+    ) {
+        extras(index).replays.removeAll { $0.subscription.filter == filter }
+        beginKey(index, .replay, filter)
+        guard let replay else { return delete(output) }
+        extras(index).replays.append(replay)
+        beginValue()
+        replay.encode(into: &value)
+        put(output)
+    }
+
+    func removeReplays(_ index: Int32, _ output: MachineOutput) {
+        for replay in sessions[index].pointee.extras?.replays ?? [] {
+            setReplay(nil, of: index, replay.subscription.filter, output)
+        }
+    }
+
+    func replays(of session: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
+        let index = find(session)
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            writer.append(list16: index < 0 ? [] : sessions[index].pointee.extras?.replays ?? []) {
+                $1.encode(into: &$0)
+            }
+        }
+    }
+}

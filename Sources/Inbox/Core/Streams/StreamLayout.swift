@@ -1,0 +1,83 @@
+import Base
+
+/// What never changes about a stream: the names of its partitions, and the key that divides its
+/// messages among them. Streams exist from `ClusterVersion.budgets`.
+///
+/// ```
+///   client ID of a partition:  \0$stream/NAME/NUMBER/KK/PP-NN
+/// ```
+/// KK is the key's topic level, or 99 for the whole topic. The rest is as in `SinkQueueID`, because
+/// publishers treat a partition as a sink's queue that is never full.
+@usableFromInline
+package struct StreamLayout: Hashable, Sendable {
+    @usableFromInline static let prefix = Array("\0$stream/".utf8)
+    private static var wholeTopic: Int { 99 }
+
+    package let name: String
+    /// Distinguishes the stream from earlier ones with its name.
+    package let number: UInt64
+    /// Nil if the key is the whole topic.
+    package let keyLevel: Int?
+    package let partitions: Int
+
+    package init(name: String, number: UInt64, keyLevel: Int?, partitions: Int) {
+        (self.name, self.number, self.keyLevel, self.partitions) = (
+            name, number, keyLevel, partitions
+        )
+    }
+
+    package var origin: [UInt8] {
+        let level = keyLevel ?? Self.wholeTopic
+        return Self.prefix + "\(name)/\(String(number, radix: 36))/\(level / 10)\(level % 10)".utf8
+    }
+
+    package func partition(_ number: Int, of tenant: [UInt8]) -> SessionName {
+        SessionName(
+            tenant: tenant, clientID: SinkQueueID.partition(number, of: partitions, origin: origin))
+    }
+
+    /// Whether a client ID is that of a partition, or the publisher of a replayed message.
+    @inlinable
+    package static func matches(_ id: some Collection<UInt8>) -> Bool {
+        id.first == 0 && id.starts(with: prefix)
+    }
+
+    static func keyLevel(ofPartition id: UnsafeRawBufferPointer) -> Int? {
+        let level = Int(id[id.count - 8] & 15) * 10 + Int(id[id.count - 7] & 15)
+        return level == wholeTopic ? nil : level
+    }
+
+    /// A topic without the level has the empty key.
+    package static func key(of topic: UnsafeRawBufferPointer, level: Int?) -> UnsafeRawBufferPointer
+    {
+        guard let level else { return topic }
+        var rest = topic[...]
+        for _ in 0..<level { rest = rest.drop { $0 != UInt8(ascii: "/") }.dropFirst() }
+        return UnsafeRawBufferPointer(rebasing: rest.prefix { $0 != UInt8(ascii: "/") })
+    }
+
+    /// The bits of a key's hash that the index stores.
+    static func tag(of key: UnsafeRawBufferPointer) -> UInt32 { UInt32(BucketHash.hash(key) >> 32) }
+
+    /// The partition and the tag of the only key that a filter matches, or nil if it matches many.
+    package func onlyKey(of filter: [UInt8]) -> (partition: Int, tag: UInt32)? {
+        filter.withUnsafeBytes { filter in
+            let key = Self.key(of: filter, level: keyLevel)
+            guard !key.isEmpty, !key.contains(UInt8(ascii: "+")), !key.contains(UInt8(ascii: "#"))
+            else { return nil }
+            return (SinkQueueID.partition(of: key, among: partitions), Self.tag(of: key))
+        }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(lengthPrefixed16: Array(name.utf8))
+        writer.append(bigEndian: number)
+        writer.append([UInt8(keyLevel ?? Self.wholeTopic), UInt8(partitions)])
+    }
+
+    init(_ fields: inout FieldReader) {
+        (name, number) = (String(decoding: fields.slice16(), as: UTF8.self), fields.u64())
+        let level = Int(fields.u8())
+        (keyLevel, partitions) = (level == Self.wholeTopic ? nil : level, Int(fields.u8()))
+    }
+}

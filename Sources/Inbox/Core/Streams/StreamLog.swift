@@ -1,0 +1,153 @@
+import Base
+import KV
+import MQTT
+
+/// The index of one partition of a stream. The messages are only in the storage engine.
+///
+/// ```
+///            deletedTo        first
+///   ... deleted | trimmed      | readable segments ...   | open segment |
+/// ```
+/// Offsets begin at 1 and are consecutive, except that a recovery leaves a hole. Memory holds the
+/// summary of each segment and the tags of the last two, and nothing for a key. Owned by the
+/// partition's record. All but the tails is replicated, and `InboxMachine+Streams` writes its rows.
+final class StreamLog {
+    let keyLevel: Int?
+    /// Of the last `DefineStreamCommand`.
+    private(set) var generation: UInt64 = 0
+    private(set) var ageMax: UInt64 = 0
+    private var bytesMax: UInt64 = 0
+    private(set) var first: UInt64 = 1
+    private var deletedTo: UInt64 = 0
+    /// No trimmed message was published after this wall time.
+    private(set) var trimmedWall: UInt64 = 0
+    /// When the record of a deleted partition is removed, or 0.
+    private(set) var removalTime: UInt64 = 0
+    /// The sealed segments whose rows await deletion, and the others.
+    private var trimmed: [StreamSegment] = []
+    private(set) var sealed: [StreamSegment] = []
+    private(set) var open = StreamSegment(first: 1)
+    private(set) var openTags: [UInt32] = []
+    /// The size of `sealed` and `open`.
+    private(set) var bytes: UInt64 = 0
+    var tails = StreamTails()
+
+    init(partition id: UnsafeRawBufferPointer) { keyLevel = StreamLayout.keyLevel(ofPartition: id) }
+
+    var isDeleted: Bool { removalTime != 0 }
+    var trimmedCount: Int { trimmed.count }
+
+    /// The offset of the next message. After a recovery, it is above all that may have been lost.
+    func end(inTerm term: UInt64) -> UInt64 {
+        max(open.end, (term / RecoveryLimits.termLeap) << 48)
+    }
+
+    func define(_ command: DefineStreamCommand, at time: UInt64) {
+        (generation, ageMax, bytesMax) = (
+            command.generation, command.ageMilliseconds, command.bytes
+        )
+        if command.isDeletion { removalTime = time + StreamLimits.tombstoneMilliseconds }
+    }
+
+    // MARK: Appending
+
+    /// Returns false if the bytes are not a message record.
+    func add(_ record: UnsafeRawBufferPointer, at time: UInt64) -> Bool {
+        guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
+            return false
+        }
+        let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
+        openTags.append(StreamLayout.tag(of: StreamLayout.key(of: topic, level: keyLevel)))
+        open.add(
+            bytes: record.count + StreamLimits.rowBytes, at: time,
+            wall: view.fields.wallTime.milliseconds)
+        bytes += UInt64(record.count + StreamLimits.rowBytes)
+        return true
+    }
+
+    func isOpenFull(at time: UInt64) -> Bool {
+        open.count > 0
+            && (open.count >= StreamLimits.segmentMessages
+                || open.bytes
+                    >= min(StreamLimits.segmentBytes, bytesMax / StreamLimits.segmentDivisor)
+                || time >= open.firstTime + ageMax / StreamLimits.segmentDivisor)
+    }
+
+    /// The rows of the open segment's index. Each lists `tag u32 | position u16`.
+    var slots: [[UInt8]] {
+        var slots = [[UInt8]](repeating: [], count: StreamLimits.slots)
+        for (position, tag) in openTags.enumerated() {
+            withUnsafeBytes(of: (UInt64(tag) << 16 | UInt64(position)).bigEndian) {
+                slots[Int(tag) % StreamLimits.slots] += $0[2...]
+            }
+        }
+        return slots
+    }
+
+    /// Begins a new open segment.
+    func seal(continuingAt offset: UInt64) {
+        if open.count > 0 { sealed.append(open) } else if first == open.first { first = offset }
+        tails.sealedTags = offset == open.end ? openTags : []
+        (open, openTags) = (StreamSegment(first: offset), [])
+    }
+
+    // MARK: Trimming
+
+    /// Trims the oldest segments while they are too old, or the others still have `bytesMax`.
+    func trim(at time: UInt64) {
+        while let oldest = sealed.first,
+            oldest.end <= first || oldest.lastTime + ageMax <= time
+                || bytes - oldest.bytes >= bytesMax
+        {
+            trimmed.append(sealed.removeFirst())
+            bytes -= oldest.bytes
+            first = max(first, sealed.first?.first ?? open.first)
+            trimmedWall = max(trimmedWall, oldest.wallMax)
+        }
+    }
+
+    func purge(before offset: UInt64, wall: UInt64) {
+        guard offset > first else { return }
+        let latest = sealed.reduce(open.wallMax) { max($0, $1.wallMax) }
+        (first, trimmedWall) = (min(offset, open.end), max(trimmedWall, min(wall, latest)))
+    }
+
+    /// The next messages to delete, and their segment if they are its last.
+    func takeTrimmed(atMost count: UInt64) -> (offsets: Range<UInt64>, finished: StreamSegment?)? {
+        guard let oldest = trimmed.first else { return nil }
+        let start = max(deletedTo, oldest.first)
+        deletedTo = min(start + count, oldest.end)
+        return (start..<deletedTo, deletedTo == oldest.end ? trimmed.removeFirst() : nil)
+    }
+
+    /// When there is next something to trim or delete.
+    var due: UInt64 {
+        if !trimmed.isEmpty { return 1 }
+        if isDeleted { return removalTime }
+        let oldest = sealed.first ?? open
+        return oldest.count == 0 ? .max : oldest.lastTime + ageMax
+    }
+
+    // MARK: Rows
+
+    func encodeHead(into writer: inout ByteWriter) {
+        for field in [
+            generation, ageMax, bytesMax, first, deletedTo, trimmedWall, removalTime, open.first,
+        ] {
+            writer.append(bigEndian: field)
+        }
+    }
+
+    func loadHead(_ row: inout FieldReader) {
+        (generation, ageMax, bytesMax, first) = (row.u64(), row.u64(), row.u64(), row.u64())
+        (deletedTo, trimmedWall, removalTime, open.first) = (
+            row.u64(), row.u64(), row.u64(), row.u64()
+        )
+    }
+
+    func load(_ segment: StreamSegment) {
+        guard segment.end > first else { return trimmed.append(segment) }
+        sealed.append(segment)
+        bytes += segment.bytes
+    }
+}

@@ -1,0 +1,136 @@
+import Base
+
+/// A query for one page of a partition's messages. Its response is a `StreamPage`.
+package struct StreamRead: Hashable, Sendable {
+    package var partition: SessionName
+    /// The first offset to read, or 0 for the oldest. A backward read begins just before it.
+    package var offset: UInt64
+    package var isBackward = false
+    /// Empty for all topics.
+    package var filter: [UInt8] = []
+    /// See `StreamLayout.onlyKey`.
+    package var tag: UInt32?
+    /// The wall times of the wanted messages, in milliseconds.
+    package var times = 0...UInt64.max
+    package var messagesMax = StreamLimits.pageMessages
+    package var bytesMax = StreamLimits.pageBytes
+    /// The reader's message time. That of an idle range stands still.
+    package var now = WallTime.zero
+
+    package init(_ partition: SessionName, offset: UInt64) {
+        (self.partition, self.offset) = (partition, offset)
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        partition.encode(into: &writer)
+        for field in [offset, times.lowerBound, times.upperBound, now.milliseconds] {
+            writer.append(bigEndian: field)
+        }
+        writer.append([isBackward ? 1 : 0, tag == nil ? 0 : 1])
+        for field in [tag ?? 0, UInt32(messagesMax), UInt32(bytesMax)] {
+            writer.append(bigEndian: field)
+        }
+        writer.append(lengthPrefixed16: filter)
+    }
+
+    init(_ fields: inout FieldReader) {
+        self.init(SessionName(&fields), offset: fields.u64())
+        let since = fields.u64()
+        (times, now, isBackward) = (since...max(since, fields.u64()), fields.time(), fields.flag())
+        let (hasTag, tag) = (fields.flag(), fields.u32())
+        self.tag = hasTag ? tag : nil
+        messagesMax = min(max(Int(fields.u32()), 1), messagesMax)
+        (bytesMax, filter) = (min(Int(fields.u32()), bytesMax), fields.bytes16())
+    }
+}
+
+/// The messages that a `StreamRead` has found, in the order of reading. A page may be empty although
+/// more follows.
+///
+/// ```
+///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8
+/// ```
+package struct StreamPage: Sendable {
+    package let bytes: [UInt8]
+    package private(set) var items: [(offset: UInt64, record: Range<Int>)] = []
+    /// The offset of the next read.
+    package private(set) var next: UInt64 = 0
+    /// Whether the read has reached the end of the partition, or backwards its start.
+    package private(set) var isLast = false
+    /// Whether messages between the read's offset and the first item no longer exist.
+    package private(set) var hasGap = false
+
+    package static func decode(_ bytes: [UInt8]) -> StreamPage? {
+        InboxResult.decode(bytes) { fields in
+            var page = StreamPage(bytes: bytes)
+            while case let offset = fields.u64(), offset != 0, fields.isValid {
+                let count = fields.slice32().count
+                page.items.append((offset, fields.offset - count..<fields.offset))
+            }
+            (page.next, page.isLast, page.hasGap) = (fields.u64(), fields.flag(), fields.flag())
+            return page
+        }
+    }
+}
+
+/// A query that waits until a partition has a message at `offset`. Its response is `StreamNews`.
+package struct StreamTail: Equatable, Sendable {
+    let partition: SessionName
+    let offset: UInt64
+    let worker: WorkerAddress
+    /// Distinguishes the worker's next query from a repetition.
+    let serial: UInt32
+
+    package init(_ partition: SessionName, offset: UInt64, worker: WorkerAddress, serial: UInt32) {
+        (self.partition, self.offset, self.worker, self.serial) = (
+            partition, offset, worker, serial
+        )
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        partition.encode(into: &writer)
+        writer.append(bigEndian: offset)
+        writer.append(address: worker)
+        writer.append(bigEndian: serial)
+    }
+
+    init(_ fields: inout FieldReader) {
+        self.init(
+            SessionName(&fields), offset: fields.u64(), worker: fields.address(),
+            serial: fields.u32())
+    }
+}
+
+/// What a partition has appended from the offset of a `StreamTail` on.
+package struct StreamNews: Sendable {
+    package let end: UInt64
+    /// The tags of those messages, or nil if they are no longer known.
+    package let tags: [UInt32]?
+
+    package static func decode(_ bytes: [UInt8]) -> StreamNews? {
+        InboxResult.decode(bytes) {
+            StreamNews(end: $0.u64(), tags: $0.flag() ? $0.list16 { $0.u32() } : nil)
+        }
+    }
+}
+
+/// The response to `InboxQuery.streamState`.
+package struct PartitionState: Equatable, Sendable {
+    package let generation: UInt64
+    /// Whether changes of its routes are still on their way.
+    package let hasIntents: Bool
+    package let first: UInt64
+    package let end: UInt64
+    package let messages: UInt64
+    package let bytes: UInt64
+    /// The earliest wall time in the oldest segment, or 0.
+    package let oldestWall: UInt64
+
+    package static func decode(_ bytes: [UInt8]) -> PartitionState? {
+        InboxResult.decode(bytes) {
+            PartitionState(
+                generation: $0.u64(), hasIntents: $0.flag(), first: $0.u64(), end: $0.u64(),
+                messages: $0.u64(), bytes: $0.u64(), oldestWall: $0.u64())
+        }
+    }
+}

@@ -1,0 +1,178 @@
+import Base
+import KV
+import MQTT
+
+/// Serves one `StreamRead`: chooses the rows to read, and builds the page from them.
+///
+/// ```
+///   with a tag:  index rows of 1, 4, 16, ... segments -> the messages that they list
+///   without:     consecutive messages of one segment
+/// ```
+/// It works on a copy of the summaries, so later changes of the log do not affect it. A page never
+/// spans a gap. Owned by its `PendingRead`.
+final class StreamScan {
+    enum Step {
+        case readSlots(segments: [UInt64], slot: UInt8)
+        case readMessages([UInt64])
+    }
+
+    private static var segmentsMax: Int { 256 }
+
+    let query: StreamRead
+    let ticket: QueryTicket
+    private let ageMax: UInt64
+    /// The offsets that remain to be examined, and their segments in the order of reading.
+    private var span: Range<UInt64>
+    private var segments: ArraySlice<StreamSegment> = []
+    /// The wanted offsets of the open segment, if it is among `segments` and the query has a tag.
+    private var openMatches: (first: UInt64, offsets: [UInt64])?
+    private var hasGap = false
+    /// Whether `span` ends before the partition does.
+    private var isCutShort = false
+    private var chosen: [UInt64] = []
+    private var bytesLeft: Int
+    private var slotsAtOnce = 1
+    private(set) var isReadingSlots = false
+
+    init(_ query: StreamRead, _ ticket: QueryTicket, in log: StreamLog, end: UInt64) {
+        (self.query, self.ticket, ageMax, bytesLeft) = (
+            query, ticket, log.ageMax, max(query.bytesMax, 1)
+        )
+        let offset = min(max(query.offset, log.first), end)
+        span = query.isBackward ? log.first..<offset : offset..<end
+        let all =
+            (log.sealed.isEmpty || span.lowerBound >= log.open.first ? [] : log.sealed) + [log.open]
+        var inside = all.filter { $0.offsets.overlaps(span) }
+        if query.isBackward { inside.reverse() } else { findGaps(&inside, log) }
+        segments = inside.filter { query.times.overlaps($0.wallMin...$0.wallMax) }[...]
+        if let tag = query.tag, segments.contains(where: { $0.first == log.open.first }) {
+            let (first, tags) = (log.open.first, log.openTags)
+            openMatches = (
+                first, log.open.offsets.clamped(to: span).filter { tags[Int($0 - first)] == tag }
+            )
+        }
+    }
+
+    private func findGaps(_ inside: inout [StreamSegment], _ log: StreamLog) {
+        let start = max(span.lowerBound, inside.first?.first ?? span.upperBound)
+        hasGap =
+            query.offset == 0
+            ? query.times.lowerBound > 0 && query.times.lowerBound <= log.trimmedWall
+            : query.offset != start
+        var end = start
+        inside = Array(inside.prefix { exchange(&end, with: $0.end) >= $0.first })
+        end = inside.last?.end ?? start
+        isCutShort = end < span.upperBound
+        span = start..<end
+    }
+
+    /// A filter may reject most messages, so a small page still examines some.
+    private var rowsMax: Int {
+        query.times.lowerBound > 0 ? StreamLimits.pageMessages : max(query.messagesMax, 32)
+    }
+
+    private var hasRoom: Bool { chosen.count < rowsMax && bytesLeft > 0 }
+
+    func nextStep() -> Step {
+        isReadingSlots = false
+        while let segment = segments.first, hasRoom {
+            guard let tag = query.tag else {
+                choose(segment.offsets.clamped(to: span))
+                continue
+            }
+            if let openMatches, openMatches.first == segment.first {
+                choose(openMatches.offsets)
+                continue
+            }
+            let firsts = segments.prefix(slotsAtOnce).map(\.first).filter {
+                $0 != openMatches?.first
+            }
+            (isReadingSlots, slotsAtOnce) = (true, min(slotsAtOnce * 4, Self.segmentsMax / 4))
+            return .readSlots(segments: firsts, slot: UInt8(Int(tag) % StreamLimits.slots))
+        }
+        if segments.isEmpty { pass(query.isBackward ? span.lowerBound : span.upperBound) }
+        return .readMessages(chosen)
+    }
+
+    func receive(slots: [[UInt8]]) {
+        for slot in slots {
+            guard let segment = segments.first, hasRoom else { return }
+            var offsets: [UInt64] = []
+            slot.withUnsafeBytes {
+                var row = FieldReader($0)
+                _ = row.u8()
+                while row.remaining >= 6 {
+                    let (tag, offset) = (row.u32(), segment.first + UInt64(row.u16()))
+                    if tag == query.tag, span.contains(offset) { offsets.append(offset) }
+                }
+            }
+            choose(offsets)
+            bytesLeft -= max(slot.count / 2, query.bytesMax / Self.segmentsMax)
+        }
+    }
+
+    /// Takes as many of these ascending offsets of the first segment as fit.
+    private func choose(_ offsets: some RandomAccessCollection<UInt64>) {
+        guard let segment = segments.first else { return }
+        let size = Int(segment.bytes / UInt64(segment.count))
+        let count = min(offsets.count, rowsMax - chosen.count, bytesLeft / size + 1)
+        chosen += query.isBackward ? offsets.suffix(count).reversed() : Array(offsets.prefix(count))
+        bytesLeft -= count * size
+        if count < offsets.count, let last = chosen.last { return pass(after(last)) }
+        segments.removeFirst()
+        pass(query.isBackward ? segment.first : segment.end)
+    }
+
+    private func after(_ offset: UInt64) -> UInt64 { query.isBackward ? offset : offset + 1 }
+
+    private func pass(_ edge: UInt64) {
+        span = (query.isBackward ? 0..<edge : edge..<UInt64.max).clamped(to: span)
+    }
+
+    /// Writes the page, from the rows of `Step.readMessages`.
+    func writePage(_ rows: [[UInt8]], into writer: inout ByteWriter) {
+        writer.append(status: .ok)
+        let end = writer.count + query.bytesMax
+        var (next, isLast) = (
+            query.isBackward ? span.upperBound : span.lowerBound, span.isEmpty && !isCutShort
+        )
+        var count = 0
+        for (offset, row) in zip(chosen, rows) {
+            guard row.withUnsafeBytes({ write($0, at: offset, into: &writer) }) else { continue }
+            count += 1
+            guard count == query.messagesMax || writer.count >= end, offset != chosen.last else {
+                continue
+            }
+            (next, isLast) = (after(offset), false)
+            break
+        }
+        writer.append(bigEndian: UInt64(0))
+        writer.append(bigEndian: next)
+        writer.append([isLast ? 1 : 0, hasGap ? 1 : 0])
+    }
+
+    /// Returns whether the message is wanted.
+    private func write(
+        _ bytes: UnsafeRawBufferPointer, at offset: UInt64, into writer: inout ByteWriter
+    ) -> Bool {
+        var row = FieldReader(bytes)
+        let (_, appendedAt, record) = (row.u8(), row.u64(), row.slice(row.remaining))
+        guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)),
+            query.times.contains(view.fields.wallTime.milliseconds),
+            view.remainingExpiry(at: query.now) != 0
+        else { return false }
+        let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
+        guard
+            query.filter.withUnsafeBytes({
+                $0.isEmpty || TopicMatch.matches(filter: $0, topic: topic)
+            })
+        else { return false }
+        guard appendedAt + ageMax > query.now.milliseconds else {
+            if !query.isBackward, query.offset != 0 || query.times.lowerBound > 0 { hasGap = true }
+            return false
+        }
+        writer.append(bigEndian: offset)
+        writer.append(bytes32: record)
+        return true
+    }
+}

@@ -1,0 +1,45 @@
+import Base
+
+/// Where a reader of a stream begins.
+package enum StreamStart: Equatable, Sendable {
+    case earliest, latest
+    case since(WallTime)
+    /// At the newest matching messages.
+    case last(Int)
+    /// After these offsets, by partition. Other partitions begin at their oldest message.
+    case after([Int: UInt64])
+
+    package static let forms =
+        "earliest, latest, since=15m, since=2026-12-27T09:30:00Z, last=1 to last=\(StreamLimits.lastMax), or after=0-4711"
+
+    /// `time` converts the value of `since`.
+    package init?(_ text: String, time: (String) -> WallTime?) {
+        let value = String(text.drop { $0 != "=" }.dropFirst())
+        if text == "earliest" || text == "latest" {
+            self = text == "latest" ? .latest : .earliest
+        } else if text.hasPrefix("since="), let time = time(value) {
+            self = .since(time)
+        } else if text.hasPrefix("last="), let count = Int(value),
+            (1...StreamLimits.lastMax).contains(count)
+        {
+            self = .last(count)
+        } else if text.hasPrefix("after="), let offsets = Self.offsets(in: value) {
+            self = .after(offsets)
+        } else {
+            return nil
+        }
+    }
+
+    private static func offsets(in text: String) -> [Int: UInt64]? {
+        var offsets: [Int: UInt64] = [:]
+        for position in text.split(separator: ",", omittingEmptySubsequences: false) {
+            var parts = position.split(separator: "-", omittingEmptySubsequences: false)
+            if parts.last == "gap" { parts.removeLast() }
+            let numbers = parts.compactMap { Int($0) }
+            guard numbers.count == parts.count, (2...3).contains(numbers.count),
+                offsets.updateValue(UInt64(numbers[1]), forKey: numbers[0]) == nil
+            else { return nil }
+        }
+        return offsets
+    }
+}

@@ -1,0 +1,54 @@
+import Policy
+
+/// What the definitions of streams may reserve. A stream counts with its `keep.bytes` from its
+/// creation on, so that it never has to refuse a message later.
+struct StreamQuota {
+    let clusterBytes: Int
+    /// 0 for no limit.
+    let tenantBytes: Int
+
+    /// Throws unless `new` may replace `old` beside the other records of `all`.
+    func check(_ new: StoredStream, replacing old: StoredStream?, among all: [StoredStream])
+        throws(SinkError)
+    {
+        if let old { try Self.checkFixedFields(new, old) }
+        guard new.bytes > old?.bytes ?? 0 else { return }
+        let cluster = all.filter { $0.key != new.key && !$0.isDeleted }
+        let own = cluster.filter { $0.tenant == new.tenant }
+        for (others, bytes, option) in [
+            (own, tenantBytes, "TotalStreamBytes"), (cluster, clusterBytes, "limits.streamBytes"),
+        ] {
+            let left = max(others.reduce(bytes) { $0 - $1.bytes }, 0)
+            guard bytes > 0, new.bytes > left else { continue }
+            let shown = left < 1 << 20 ? left : left - left % (1 << 20)
+            throw SinkError(
+                .quotaExceeded,
+                "keep.bytes is \(Units.text(bytes: new.bytes)), but \(option) leaves only "
+                    + "\(Units.text(bytes: shown)); lower the first, or raise the second"
+            )
+        }
+        for (others, most, owner) in [
+            (own, StoredStream.tenantPartitionsMax, "tenant"),
+            (cluster, StoredStream.clusterPartitionsMax, "cluster"),
+        ]
+        where others.reduce(new.partitions, { $0 + $1.partitions }) > most {
+            throw SinkError(
+                .quotaExceeded,
+                "the streams of the \(owner) would have more than \(most) partitions; use fewer")
+        }
+    }
+
+    private static func checkFixedFields(_ new: StoredStream, _ old: StoredStream) throws(SinkError)
+    {
+        guard !old.isDeleted else {
+            throw SinkError(.conflict, "\(old.subject) is being deleted; retry when it is gone")
+        }
+        guard new.keyLevel != old.keyLevel || new.partitions != old.partitions else { return }
+        let field =
+            new.keyLevel != old.keyLevel
+            ? "key is \(old.keyText)" : "partitions is \(old.partitions)"
+        throw SinkError(
+            .definitionInvalid, "\(field), and cannot be changed; keep it, or create another stream"
+        )
+    }
+}

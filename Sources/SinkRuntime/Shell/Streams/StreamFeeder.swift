@@ -1,0 +1,149 @@
+import Base
+import EventLoops
+import Inbox
+import KV
+import MQTT
+import NodeAPI
+import Policy
+import Sinks
+
+/// Fills one partition of a sink from a stream, as a worker does for a persistent reader. The
+/// stream's partitions are divided among the sink's.
+///
+/// Confined to the partition's thread. It stays a few pages ahead of the destination.
+final class StreamFeeder {
+    private struct State {
+        let partitions: StreamPartitions
+        var reader: StreamReader
+        var stored: StreamCursor
+    }
+
+    private static let subscription = StoredSubscription(filter: Array("$stream".utf8), options: 1)
+    /// The pause at the end of the stream, and while the queue is long.
+    private static let pollInterval = Duration.milliseconds(100)
+
+    private let run: PartitionRun
+    private let sink: SinkDefinition
+    private let filters: [[UInt8]]
+    private var state: State?
+    private var due = Instant.zero
+    private(set) var failure: ConnectorFailure?
+
+    init(_ run: PartitionRun, _ sink: SinkDefinition) {
+        (self.run, self.sink) = (run, sink)
+        filters = sink.source?.isFiltered == true ? sink.topics.map { Array($0.utf8) } : []
+    }
+
+    /// Where a sink begins that has not read its stream yet.
+    static func cursor(
+        for sink: SinkDefinition, in configuration: StoredConfiguration, _ channel: NodeChannel
+    )
+        throws(SinkError) -> (StoredStream, StreamCursor)
+    {
+        let name = sink.source?.stream ?? ""
+        guard let record = configuration.stream(name, in: sink.tenant)?.record, !record.isDeleted
+        else {
+            throw SinkError(
+                .definitionInvalid,
+                "from.stream: tenant '\(sink.tenant)' has no stream '\(name)'; create it first")
+        }
+        guard let start = StreamStart(sink.source?.start ?? "", now: channel.wallTime),
+            let cursor = StreamCursor(
+                record.layout, at: start, ends: try StreamPartitions(record, channel).ends())
+        else {
+            throw SinkError(
+                .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
+        }
+        return (record, cursor)
+    }
+
+    /// Stores the first cursor of a queue, and returns its current one.
+    static func open(_ sink: SinkDefinition, _ queue: SinkQueue, _ epoch: OwnerEpoch)
+        throws(SinkError) -> (StoredStream, StreamCursor)
+    {
+        let (record, cursor) = try cursor(
+            for: sink, in: queue.channel.currentConfiguration(), queue.channel)
+        return (record, try propose(.open, cursor, queue, epoch))
+    }
+
+    private static func propose(
+        _ action: FeedCommand.Action, _ cursor: StreamCursor, _ queue: SinkQueue,
+        _ epoch: OwnerEpoch
+    )
+        throws(SinkError) -> StreamCursor
+    {
+        let command = FeedCommand(queue.session, epoch, StoredReplay(subscription, cursor), action)
+        guard let result = FeedResult.decode(try queue.propose(.feed(command))) else { throw .lost }
+        return result.cursor
+    }
+
+    /// Feeds at most one page. Returns when to call it again at the latest.
+    func step() -> Instant {
+        guard EventLoop.clock >= due else { return due }
+        do {
+            var current = if let known = state.take() { known } else { try begin() }
+            let (queue, limit) = (try run.queue.summary(), run.definition.queueLimits.bytesMax &- 1)
+            let hasRoom =
+                queue.queuedMessages < StreamLimits.fedMessages
+                && queue.queuedBytes < min(StreamLimits.fedBytes, limit / 2)
+            if hasRoom {
+                try feed(&current, bytesMax: Int(min(limit / 4, UInt64(StreamLimits.pageBytes))))
+            }
+            (state, failure) = (current, nil)
+            return hasRoom ? due : EventLoop.clock + Self.pollInterval
+        } catch {
+            failure = ConnectorFailure(
+                error.kind == .unavailable ? .temporary : .configuration,
+                "cannot read the stream: \(error)")
+            due = EventLoop.clock + SinkLimits.reviewInterval
+            return due
+        }
+    }
+
+    private func begin() throws(SinkError) -> State {
+        let (record, cursor) = try Self.open(sink, run.queue, run.epoch)
+        let reader = StreamReader(
+            cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : []
+        ) {
+            $0 % sink.partitions == run.partition
+        }
+        return State(
+            partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor)
+    }
+
+    private func feed(_ state: inout State, bytesMax: Int) throws(SinkError) {
+        guard var read = state.reader.nextRead(now: run.channel.messageTime) else {
+            for partition in state.reader.partitions { state.reader.resume(partition) }
+            return due = EventLoop.clock + Self.pollInterval
+        }
+        read.bytesMax = bytesMax
+        let receiver = InsertCommand.Receiver(
+            clientID: run.queue.name.clientID, incarnation: run.incarnation,
+            options: DeliveryOptions(qos: 1))
+        let (terms, origin) = (InsertTerms(limits: run.definition.queueLimits), run.record.origin)
+        var messages: [InsertCommand.Message] = []
+        let isNewGap = state.reader.receive(try state.partitions.read(read)) { item in
+            let topic = UnsafeRawBufferPointer(rebasing: item.record[item.view.topic.range])
+            guard !item.record[item.view.clientID.range].elementsEqual(origin),
+                filters.count <= 1
+                    || filters.contains(where: {
+                        $0.withUnsafeBytes { TopicMatch.matches(filter: $0, topic: topic) }
+                    })
+            else { return .skipped }
+            messages.append(.init(record: Array(item.record), terms: terms, receivers: [receiver]))
+            return .taken
+        }
+        if isNewGap {
+            run.queue.countDropped(
+                1, .expired, "STREAM_GAP: the stream has trimmed messages before the sink read them"
+            )
+        }
+        guard state.reader.cursor != state.stored else { return }
+        let insert = InboxCommand.insert(
+            InsertCommand(tenant: sink.tenant.bytes, messages: messages))
+        state.stored = try Self.propose(
+            .advance(from: state.stored, insert: insert.encoded), state.reader.cursor, run.queue,
+            run.epoch)
+        if state.stored != state.reader.cursor { state.reader.rewind(to: state.stored) }
+    }
+}

@@ -1,0 +1,160 @@
+import Base
+import EventLoops
+import Inbox
+import NodeAPI
+import Policy
+import Sinks
+
+/// Reads messages of a stream for one request of the API. It merges the partitions by time, and
+/// keeps the order within each.
+///
+/// It holds one page of each partition, and stops after `timeMax`. `cursor` continues it.
+package struct StreamSearch {
+    package struct Query: Sendable {
+        /// Empty for all topics.
+        package var filter: [UInt8] = []
+        package var start = "earliest"
+        /// Exclusive.
+        package var until: WallTime?
+        package var isNewestFirst = false
+        package var cursor: String?
+        package var messagesMax = StreamLimits.pageMessages
+
+        package init() {}
+    }
+
+    package struct Found: Sendable {
+        package let position: String
+        package let message: SinkMessage
+        fileprivate let offset: UInt64
+    }
+
+    private struct Lane {
+        /// The offsets that have not been returned. The lower bound is 0 for the oldest.
+        var span: Range<UInt64>
+        var page: ArraySlice<Found> = []
+        /// Where the page ends.
+        var next: UInt64 = 0
+    }
+
+    private static let timeMax = Duration.seconds(5)
+
+    /// Whether the stream no longer has some of the requested messages.
+    package private(set) var hasGap = false
+    package private(set) var times = 0...UInt64.max
+    private let partitions: StreamPartitions
+    private let query: Query
+    private let tag: UInt32?
+    private var lanes: [Lane] = []
+    private var deadline = Instant.zero
+
+    package init(_ query: Query, in record: StoredStream, _ administration: StreamAdministration)
+        throws(SinkError)
+    {
+        let key = record.layout.onlyKey(of: query.filter)
+        (partitions, self.query, tag) = (
+            StreamPartitions(record, administration.channel), query, key?.tag
+        )
+        if let cursor = query.cursor { try resume(cursor) } else { try begin(only: key?.partition) }
+        deadline = EventLoop.clock + Self.timeMax
+    }
+
+    private mutating func begin(only partition: Int?) throws(SinkError) {
+        let now = partitions.channel.wallTime
+        guard
+            let start = StreamStart(query.start, now: now)
+                ?? StreamStart("since=" + query.start, now: now)
+        else {
+            throw SinkError(.queryInvalid, "'start' must be " + StreamStart.forms)
+        }
+        let ends = try partitions.ends()
+        guard let first = StreamCursor(partitions.record.layout, at: start, ends: ends) else {
+            throw SinkError(
+                .queryInvalid, "'start' names a position that the stream has not reached")
+        }
+        let since: UInt64 = if case .since(let time) = start { time.milliseconds } else { 0 }
+        let until = query.until?.milliseconds ?? .max
+        guard since < until else { throw SinkError(.queryInvalid, "'until' must be after 'start'") }
+        let found = try partitions.seek(first, filter: query.filter)
+        (times, hasGap) = (since...until - 1, found.gaps != 0)
+        lanes = ends.indices.map {
+            Lane(span: partition ?? $0 == $0 ? found.offsets[$0]..<ends[$0] : 0..<0)
+        }
+    }
+
+    /// Nil once everything has been returned.
+    package var cursor: String? {
+        guard lanes.contains(where: { !$0.span.isEmpty }) else { return nil }
+        let numbers =
+            [partitions.record.number, times.lowerBound, times.upperBound]
+            + lanes.flatMap { [$0.span.lowerBound, $0.span.upperBound] }
+        return numbers.map { String($0, radix: 36) }.joined(separator: ".")
+    }
+
+    private mutating func resume(_ cursor: String) throws(SinkError) {
+        let numbers = cursor.split(separator: ".").compactMap { UInt64($0, radix: 36) }
+        let pairs = stride(from: 1, to: numbers.count - 1, by: 2).map {
+            (numbers[$0], numbers[$0 + 1])
+        }
+        guard numbers.first == partitions.record.number,
+            pairs.count == 1 + partitions.record.partitions, pairs.allSatisfy(<=)
+        else {
+            throw SinkError(.queryInvalid, "'cursor' is not one of this stream; begin without it")
+        }
+        times = pairs[0].0...pairs[0].1
+        lanes = pairs.dropFirst().map { Lane(span: $0..<$1) }
+    }
+
+    /// Returns nil at the end, and when the time is over.
+    package mutating func next() throws(SinkError) -> Found? {
+        var best: (number: Int, time: WallTime)?
+        for number in lanes.indices {
+            while lanes[number].page.isEmpty, !lanes[number].span.isEmpty {
+                guard EventLoop.clock < deadline else { return nil }
+                try fill(number)
+            }
+            guard let time = lanes[number].page.first?.message.time else { continue }
+            if best.map({ query.isNewestFirst ? time >= $0.time : time < $0.time }) ?? true {
+                best = (number, time)
+            }
+        }
+        guard let number = best?.number else { return nil }
+        defer { narrow(number) }
+        return lanes[number].page.removeFirst()
+    }
+
+    private mutating func fill(_ number: Int) throws(SinkError) {
+        let span = lanes[number].span
+        var read = StreamRead(
+            partitions[number].session,
+            offset: query.isNewestFirst ? span.upperBound : span.lowerBound)
+        (read.filter, read.tag, read.times, read.isBackward) = (
+            query.filter, tag, times, query.isNewestFirst
+        )
+        read.now = partitions.channel.messageTime
+        if lanes[number].next == 0 { read.messagesMax = min(query.messagesMax, read.messagesMax) }
+        if tag == nil { read.bytesMax /= (lanes.count + 3) / 4 }
+        let page = try partitions.read(read)
+        hasGap = hasGap || page.hasGap
+        lanes[number].page =
+            page.items.filter { span.contains($0.offset) }.compactMap { offset, range in
+                page.bytes[range].withUnsafeBytes { SinkMessage(record: RawSpan(_unsafeBytes: $0)) }
+                    .map {
+                        Found(
+                            position: "\(number)-\(offset)-\($0.time.milliseconds)", message: $0,
+                            offset: offset)
+                    }
+            }[...]
+        lanes[number].next = page.isLast && query.isNewestFirst ? 0 : page.next
+        narrow(number)
+    }
+
+    private mutating func narrow(_ number: Int) {
+        let lane = lanes[number]
+        let rest =
+            query.isNewestFirst
+            ? 0..<(lane.page.first.map { $0.offset + 1 } ?? lane.next)
+            : (lane.page.first?.offset ?? lane.next)..<UInt64.max
+        lanes[number].span = rest.clamped(to: lane.span)
+    }
+}

@@ -1,0 +1,40 @@
+import Policy
+
+/// Reads the JSON form of a stream, by the same rules as that of a sink.
+extension StoredStream {
+    package init(_ name: String, in tenant: TenantName, number: UInt64, json: [UInt8])
+        throws(DefinitionError)
+    {
+        let reader = try DefinitionReader(
+            name: name, json: json, fields: ["topics", "key", "partitions", "keep"])
+        self.init(
+            name, in: tenant, number: number,
+            topics: try reader.list("topics", example: "devices/#", TopicText.filter))
+        keyLevel = try reader.value("key", Self.keyLevel) ?? nil
+        partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
+        let keep = try reader.object("keep", ["age", "bytes"])
+        age = try keep.duration("age", in: .seconds(1) ... .seconds(36_500 * 86_400)) ?? age
+        let (least, most) = (Self.partitionBytes.lowerBound, Self.partitionBytes.upperBound)
+        bytes = try keep.size("bytes", in: least * partitions...most * Self.partitionsMax) ?? bytes
+        guard bytes <= most * partitions else {
+            throw keep.error(
+                "bytes", "exceeds \(Units.text(bytes: most)) for each partition",
+                "lower it, or create the stream with \((bytes - 1) / most + 1) partitions")
+        }
+    }
+
+    /// Whether the stream takes messages with this topic.
+    package func keeps(_ topic: [UInt8]) -> Bool {
+        !isDeleted && topics.contains { TopicText.matches(Array($0.utf8), topic) }
+    }
+
+    private static func keyLevel(_ text: String) throws(DefinitionError) -> Int? {
+        let level = (0...keyLevelMax).first { text == "topic[\($0)]" }
+        guard level != nil || text == "topic" else {
+            throw DefinitionError(
+                "is not valid", "write topic, or one of its levels, such as topic[1] for the second"
+            )
+        }
+        return level
+    }
+}

@@ -1,0 +1,85 @@
+import Base
+import Inbox
+import NodeAPI
+import Policy
+
+/// Two streams of one topic, with a clean and a persistent reader each. One stream keeps all of a
+/// run, and the other only seconds. `SimulatedStreamReader` checks the offsets. This checks that:
+/// - The long stream has every acknowledged message, in order, and those of QoS 2 once.
+/// - Its readers get the same messages, and never a gap.
+final class StreamWorkload {
+    private let rig: Rig
+    private let admin: RigAdminClient
+    private let topic: String
+    private var definedAt: Int?
+    private var readers: [SimulatedStreamReader] = []
+
+    init(_ rig: Rig, _ admin: RigAdminClient, topic: String) {
+        (self.rig, self.admin, self.topic) = (rig, admin, topic)
+    }
+
+    var readCount: Int { readers.reduce(0) { $0 + $1.payloads.count } }
+    var gapCount: Int { readers.reduce(0) { $0 + $1.gapCount } }
+
+    /// The cluster must be whole. `wait` runs it until a condition holds.
+    func define(wait: (() -> Bool) -> Void) {
+        func ask(_ request: NodeRequest) -> AdminResponse? {
+            let ticket = admin.post(request, to: 0)
+            wait { admin.respond(ticket, by: 0) != nil }
+            return admin.respond(ticket, by: 0)
+        }
+        for (name, seconds) in [("long", 3_600), ("short", 2)] {
+            var record = StoredStream(name, in: .standard, number: 1, topics: [topic])
+            (record.age, record.bytes) = (.seconds(seconds), 1 << 20)
+            guard let put = try? StoredChange.put(record, if: .absent) else { return }
+            _ = ask(.changeConfiguration([put]))
+            let partition = record.layout.partition(0, of: record.tenant.bytes)
+            let queue = AdminSessionName(tenant: record.tenant, clientID: partition.clientID)
+            _ = ask(
+                .connector(.init(queue, .command(record.command(for: 0, nil, revision: 1).encoded)))
+            )
+            let query = ConnectorRequest(queue, .query(InboxQuery.streamState(partition).encoded))
+            let isInForce = (0..<2_000).contains { _ in
+                guard case .bytes(let state) = ask(.connector(query)) else { return false }
+                return StoredStream.isInForce(.decode(state), revision: 1)
+            }
+            guard isInForce else { return }
+            // The topic is the key, so only the clean reader uses the index.
+            readers.append(SimulatedStreamReader(rig, name, filter: topic, isStored: false))
+            readers.append(SimulatedStreamReader(rig, name, filter: "#", isStored: true))
+        }
+        definedAt = rig.milliseconds
+    }
+
+    func act(mayLeave: Bool, _ random: inout SeededRandom, _ journal: inout Journal) {
+        for reader in readers { reader.act(mayLeave: mayLeave, &random, &journal) }
+    }
+
+    var isSettled: Bool { readers.allSatisfy(\.isSettled) }
+
+    func verify(_ journal: inout Journal) {
+        guard let definedAt else { return journal.fail("stream: it never got its routes") }
+        let payloads = readers[0].payloads
+        if payloads != readers[1].payloads || readers[0].gapCount + readers[1].gapCount > 0 {
+            journal.fail("stream: its readers differ, or were told of a gap")
+        }
+        let copies = Dictionary(payloads.map { ($0, 1) }, uniquingKeysWith: +)
+        var owed: Set<String> = []
+        for message in journal.acknowledged(topic) where message.step > definedAt {
+            owed.insert(message.payload)
+            let count = copies[message.payload] ?? 0
+            if count == 0 || count > 1 && message.qos != .atLeastOnce {
+                journal.fail(
+                    "stream: \(count) copies of \(message.payload), sent at \(message.step)")
+            }
+        }
+        var newest: [Substring: Int] = [:]
+        for payload in payloads where owed.remove(payload) != nil {
+            guard let space = payload.lastIndex(of: " "),
+                let serial = Int(payload[space...].dropFirst()),
+                let last = newest.updateValue(serial, forKey: payload[..<space]), last > serial
+            else { continue }
+            journal.fail("stream: \(payload) came after \(last)")
+        }
+    }
+}
