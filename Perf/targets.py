@@ -24,7 +24,7 @@ from Suite.results import Results
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE = ROOT / "Docs/Internals/PERFORMANCE.md"
 PUBLISHED = ROOT / "Perf/Baselines/results.json"
-ROW_SECONDS_MAX = 180
+ROW_SECONDS_MAX = 300
 
 
 def program(text: str) -> str:
@@ -43,10 +43,11 @@ def parse_arguments() -> argparse.Namespace:
                         default=shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto"))
     parser.add_argument("--flashmq", type=program, default=shutil.which("flashmq"))
     parser.add_argument("--rabbitmq", type=program, default=shutil.which("rabbitmq-server"))
+    parser.add_argument("--nats", type=program, default=shutil.which("nats-server"))
     parser.add_argument("--only", default="", metavar="REGEX",
                         help="measure the rows whose name or table matches, such as '^[A-D]$' or burst")
     parser.add_argument("--rounds", type=int, help="rounds of every row (default: 3, or 1 for long rows)")
-    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 or 2)")
+    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 10)")
     parser.add_argument("--commit", help="the commit that apus was built from (default: HEAD)")
     parser.add_argument("--out", type=pathlib.Path, default=ROOT / ".build/bench", help="output folder")
     parser.add_argument("--list", action="store_true", help="print the command of each row and exit")
@@ -75,6 +76,7 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
         rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
         rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}",
         rows.RABBITMQ: options.rabbitmq and f"rabbitmq:rabbitmq={options.rabbitmq}",
+        rows.NATS: options.nats and f"nats:nats={options.nats}{row.options}",
         rows.FORWARDER: "forwarder:forwarder",
     }
     return {name: known[name] for name in (rows.APUS, *row.others) if known[name]}
@@ -86,7 +88,8 @@ def command(row: rows.Row, options: argparse.Namespace, *more: str) -> list[str]
         words += ["--broker", broker]
     seconds = row.seconds if row.name == rows.LASTING else options.seconds or row.seconds
     timing = ["--warmup", str(row.warmup), "--duration", str(seconds)]
-    return [*words, *["--tls"] * row.uses_tls, *more, "--", *row.scenario.split(), *timing]
+    group = ["--tls-group", rows.TLS_GROUP] * row.uses_tls
+    return [*words, *["--tls"] * row.uses_tls, *more, "--", *row.scenario.split(), *group, *timing]
 
 
 def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:

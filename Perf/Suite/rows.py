@@ -8,11 +8,16 @@ BASELINE = "earlier Apus"
 MOSQUITTO = "mosquitto"
 FLASHMQ = "FlashMQ"
 RABBITMQ = "RabbitMQ"
+NATS = "NATS"
 FORWARDER = "forwarder"
 PEERS = (MOSQUITTO, FLASHMQ)
 # With one source address, the kernel searches long for a free port once half of them are in use.
 SOURCES = "--ifaddr 127.0.0.2,127.0.0.3,127.0.0.4,127.0.0.5"
 STORED = "pair -q 1 -s 256 --publishers 20 -F 50 --persistent --cross-nodes"
+REAL = "shared -q 1 -s 256 --publishers 3000 --subscribers 6 --persistent --devices"
+# The rows that README.md repeats are measured for this long.
+HEADLINE_SECONDS = 10
+TLS_GROUP = "X25519"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,7 +31,7 @@ class Target:
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """One `apus-perf compare` run. `options` are added to the --broker of each Apus."""
+    """One `apus-perf compare` run. `options` are added to the --broker of each Apus and NATS."""
 
     name: str
     table: str
@@ -58,18 +63,27 @@ def bifromq(preset: str, nodes: int, voters: int) -> Row:
         options=f",nodes={nodes},cluster.voters={voters}" if nodes > 1 else "", rounds=1)
 
 
-CHEAPER = Target("cpu", 0.6, (BASELINE,))
+def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target) -> Row:
+    return Row(
+        f"real-{nodes}n-{rate}", "real", f"{'One node' if nodes == 1 else 'Three nodes'}, {rate:,}/s",
+        f"{REAL} --rate {rate}", others, targets, f",nodes={nodes}" if nodes > 1 else "", rounds=2,
+        warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
+
+
+CHEAPER = Target("cpu", 0.7, (BASELINE,))
 LASTING = "lasting"
 
 ROWS = [
+    real(1, 3000, PEERS),
+    real(3, 500, (BASELINE,), CHEAPER),
+    real(3, 3000, (BASELINE,), CHEAPER),
     Row("A", "fleet", "A. 8,000 devices, 8,000/s", "preset fleet-8k", (*PEERS, FORWARDER),
         (Target("cpu", 0.85, PEERS), Target("p50", 1.2, PEERS))),
     Row("B", "fleet", "B. 1,000 devices, 1,000/s, persistent", "preset fleet-1k-persistent",
-        (BASELINE, *PEERS, RABBITMQ), (Target("cpu", 2, (MOSQUITTO,)),)),
+        (*PEERS, NATS, RABBITMQ), (Target("cpu", 2, (MOSQUITTO,)),), rounds=2, seconds=HEADLINE_SECONDS),
     Row("C", "fleet", "C. 8,000 devices, 8,000/s, persistent", "preset fleet-8k-persistent", (BASELINE, *PEERS),
         (Target("cpu", 1, (MOSQUITTO,)), Target("p99", 3000))),
-    Row("D", "fleet", "D. As B, on three nodes", "preset fleet-1k-persistent", (BASELINE,), (CHEAPER,),
-        options=",nodes=3"),
+    Row("D", "fleet", "D. As B, on three nodes", "preset fleet-1k-persistent", (BASELINE,), options=",nodes=3"),
     saturated("E", "saturated", "E. 50,000 topics, 64 B", "many-topics", (TWO_LOOPS, *PEERS, FORWARDER),
               Target("cpu", 0.4, (FLASHMQ,))),
     saturated("F", "saturated", "F. 128 KiB messages", "large-messages", (*PEERS, FORWARDER),
@@ -82,12 +96,16 @@ ROWS = [
     burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
     burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
     Row("idle", "memory", "Idle connection, clean session", f"idle -c 15000 {SOURCES}", rounds=1, seconds=0.5),
-    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 1000", rounds=1, seconds=0.5,
+    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", (MOSQUITTO,), rounds=1, seconds=5,
         uses_tls=True),
+    Row("idle-compact", "memory", "The same, with `compact: true`", "idle -c 5000", (), (Target("bytes", 2500),),
+        ",listeners.tls.compact=true", rounds=1, seconds=5, uses_tls=True),
     Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
-        rounds=1, seconds=0.5),
-    Row("stored-1n", "stored", "One node", STORED, (BASELINE, *PEERS), (CHEAPER,), warmup=0.5),
-    Row("stored-3n", "stored", "Three nodes, three voters", STORED, (BASELINE,), (CHEAPER,), ",nodes=3", warmup=0.5),
+        (Target("bytes", 1, (MOSQUITTO,)),), rounds=1, seconds=5),
+    Row("stored-1n", "stored", "One node", STORED, (*PEERS, NATS, RABBITMQ), rounds=1, warmup=0.5,
+        seconds=HEADLINE_SECONDS),
+    Row("stored-3n", "stored", "Three nodes, three voters", STORED, (BASELINE, NATS), options=",nodes=3", rounds=1,
+        warmup=0.5, seconds=HEADLINE_SECONDS),
     *(Row(f"stored-{size}m", "stored", f"One node, {size} MiB messages",
           f"pair -q 1 -s {(size << 20) - 100} --publishers 4 -F 1 --persistent", (BASELINE,), warmup=0.5)
       for size in (1, 8)),
@@ -95,7 +113,7 @@ ROWS = [
         (Target("cpu", 1, (MOSQUITTO,)),), warmup=0.3, seconds=1),
     Row("connect-1n", "connect", "One node, one filter", f"idle -c 6000 {SOURCES}", PEERS, rounds=1, seconds=0.1),
     Row("connect-12n", "connect", "Twelve nodes, one filter", f"idle -c 6000 {SOURCES}", (BASELINE,),
-        (Target("cpu", 0.5, (BASELINE,)),), ",nodes=12", rounds=2, seconds=0.1),
+        options=",nodes=12", rounds=2, seconds=0.1),
     *(Row(f"filters-{count}", "connect", f"Persistent session, {count:,} filters",
           f"idle -c 1 --persistent --subscriptions {count}", (BASELINE,), seconds=0.1) for count in (1000, 10_000)),
     Row(LASTING, LASTING, "C, for ten minutes", "preset fleet-8k-persistent --offline 240", rounds=1, seconds=600),

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import Results
-from .rows import APUS, FLASHMQ, LASTING, MOSQUITTO, ROWS, Row, Target
+from .rows import APUS, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -14,6 +14,7 @@ TITLES = {
 }
 TIMES = {"cpu", "p50", "p99", "delay", "store_cpu"}
 COLUMNS = {
+    "real": ["cpu", "p50", "p99", "faults"],
     "fleet": ["cpu", "p50", "p99", "delay", "faults"],
     "saturated": ["cpu", "rate", "faults"],
     "memory": ["bytes", "connects"],
@@ -24,13 +25,14 @@ COLUMNS = {
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
-HEADLINE = {
-    "A": "Fleet: 8,000 devices, 8,000 messages/s",
-    "C": "The same, to persistent sessions",
-    "B": "Fleet: 1,000 devices, 1,000 messages/s, to persistent sessions",
-    "E": "Burst: 10 publishers over 50,000 topics",
-    "burst-qos1": "Burst: 10 publishers with one topic each",
-}
+HEADLINE = [
+    ("real-1n-3000", "cpu", "CPU per message: 3,000 TLS devices and a shared group, 3,000/s"),
+    ("real-3n-3000", "cpu", "The same, replicated on three nodes"),
+    ("B", "cpu", "CPU per message: 1,000 devices, 1,000/s"),
+    ("stored-1n", "rate", "Messages per second at saturation"),
+    ("stored-3n", "rate", "The same, replicated on three nodes"),
+]
+HEADLINE_BROKERS = (APUS, NATS, RABBITMQ, MOSQUITTO, FLASHMQ)
 MISSING = "–"
 
 
@@ -126,9 +128,9 @@ def render(results: Results) -> dict[str, str]:
         LASTING: lasting(results),
         "conditions": markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items())),
         "headline": markdown(
-            ["Workload, QoS 1", APUS, MOSQUITTO, FLASHMQ],
-            ([title, *(quantity("cpu", results.median(name, one, "cpu")) for one in (APUS, MOSQUITTO, FLASHMQ))]
-             for name, title in HEADLINE.items() if name in results.runs)),
+            ["QoS 1, 256 B, persistent sessions", *HEADLINE_BROKERS],
+            ([title, *(quantity(metric, results.median(name, one, metric)) for one in HEADLINE_BROKERS)]
+             for name, metric, title in HEADLINE if name in results.runs)),
     }
     return tables | {table: details(results, table) for table in COLUMNS}
 
