@@ -116,6 +116,19 @@ struct ConnectivityTests {
         }
     }
 
+    @Test("excluded nodes return in the same order, whichever link is seen to heal first")
+    func sameTurns() {
+        var table = ExclusionTable()
+        let steps: [(Int, [NodeID])] =
+            [(0, []), (30, []), (40, Self.ids([5]))] + [41, 50, 51].map { ($0, Self.ids(4...5)) }
+        for (tenths, healed) in steps {
+            table.review(
+                running: Set(Self.ids(1...5)), serving: Set(Self.ids(1...3) + healed),
+                at: .milliseconds(100 * tenths))
+        }
+        #expect(table.excluded == Set(Self.ids([5])))
+    }
+
     @Test("the next excluded node waits until the previous one is back, but not for ever")
     func slowReturn() {
         var table = ExclusionTable()

@@ -26,6 +26,9 @@ package struct ExclusionTable {
         let earlier = changedAt
         changedAt = [:]
         guard !serving.isEmpty else { return }
+        // The nodes learn of healed links at different times. If they chose different turns, each
+        // would wait for a node that another one still excludes.
+        let next = excluded.intersection(serving).subtracting(fronts).min()
         for node in running.sorted() where serving.contains(node) == excluded.contains(node) {
             let since = earlier[node] ?? time
             if mayExclude, !serving.contains(node), time >= since + ConnectivityLimits.excludeAfter
@@ -33,7 +36,7 @@ package struct ExclusionTable {
                 excluded.insert(node)
             } else if serving.contains(node), fronts.contains(node) {
                 excluded.remove(node)
-            } else if serving.contains(node),
+            } else if node == next,
                 time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission(isBack))
             {
                 excluded.remove(node)
