@@ -53,6 +53,11 @@ final class CompactSession {
 
     /// Decrypts the first record of `bytes` in place, and removes it from them.
     func read(_ bytes: inout UnsafeMutableRawBufferPointer, _ space: Workspace) -> Input {
+        if bytes.count >= RecordSuite.headerBytes,
+            Int(bytes[3]) << 8 | Int(bytes[4]) > (1 << 14) + 2_048
+        {
+            return fail(TLS1_AD_RECORD_OVERFLOW, "packet length too long", space)
+        }
         guard bytes.count >= RecordSuite.headerBytes,
             let count = TLSEngine.recordCount(UnsafeRawBufferPointer(bytes), 0),
             count <= bytes.count,

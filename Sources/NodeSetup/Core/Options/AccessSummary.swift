@@ -75,7 +75,10 @@ package enum AccessSummary {
         guard !listener.usesTLS,
             listener.clientCertificate != .none || !listener.authorities.isEmpty
                 || !listener.revocationLists.isEmpty
-        else { return nil }
+        else {
+            return listener.isCompact && !listener.usesTLS
+                ? "listener \(listener.name) has no TLS, so `compact` has no effect" : nil
+        }
         return "listener \(listener.name) is of kind \(listener.kind) and has no TLS, so it checks "
             + "no client certificates"
     }

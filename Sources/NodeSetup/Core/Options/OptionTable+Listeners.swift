@@ -115,7 +115,7 @@ extension OptionTable {
                 + "queue. `auto` gives them an eighth of `limits.memory`."),
         .flag(
             "compact", \.isCompact, .restart,
-            "Free OpenSSL's state after the handshake, which saves about 14 kB per connection. "
+            "Free OpenSSL's state after CONNACK, which saves about 14 kB per connection. "
                 + "Apus then frames the TLS records itself."),
     ]
 }

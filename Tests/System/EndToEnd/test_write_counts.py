@@ -1,0 +1,33 @@
+"""Ceilings for the log entries of common operations, on two loops."""
+
+import harness
+
+COUNT = 300
+
+
+class WriteCountTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        return {"loops": 2}
+
+    def entries_for_each(self, action):
+        def entries():
+            return sum(value for name, value in self.node.metrics().items()
+                       if name.startswith("apus_raft_commit_duration_seconds_count"))
+        before = entries()
+        for number in range(COUNT):
+            action(number)
+        return (entries() - before) / COUNT
+
+    def test_the_acknowledgements_of_a_persistent_group_share_entries(self):
+        member, device = self.connect(self.node, "member", clean=False), self.connect(self.node)
+        member.subscribe("$share/g/data/#")
+        each = self.entries_for_each(lambda number: (device.publish(f"data/{number}"), member.receive()))
+        self.assertTrue(0.5 < each <= 1.2, each)
+
+    def test_an_unchanged_subscribe_takes_no_entry(self):
+        client = self.connect(self.node, "device", clean=False)
+        client.subscribe("commands/#")
+        client.disconnect()
+        client = self.connect(self.node, "device", clean=False)
+        self.assertLess(self.entries_for_each(lambda _: client.subscribe("commands/#")), 0.1)
