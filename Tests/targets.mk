@@ -72,6 +72,13 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/System/En
 	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
+.PHONY: measure-streams measure-delayed
+measure-streams: build ## measure a stream of 10 million messages [MESSAGES=n]
+	python3 -B Tests/System/EndToEnd/measure_streams.py $(MESSAGES)
+
+measure-delayed: build ## measure a million delayed messages on three nodes
+	python3 -B Tests/System/EndToEnd/measure_delayed.py
+
 .PHONY: rebalance-test
 rebalance-test: ## rebalance 3,000 clients behind HAProxy, and simulate 400 disturbed rebalances
 	Packaging/install-deps.sh --haproxy

@@ -131,6 +131,12 @@ static const apus_text_file console_files[] = {
     {"page-sinks.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-sinks.js" suffix(, 0)
     }},
+    {"page-delayed.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-delayed.js" suffix(, 0)
+    }},
+    {"group-form.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/group-form.js" suffix(, 0)
+    }},
     {"page-streams.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-streams.js" suffix(, 0)
     }},

@@ -116,7 +116,8 @@ extension Problem {
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,
-                "the topic is empty, too long, has wildcards, or is below $SYS, $share or $oshare")
+                "the topic is empty, too long, has wildcards or a wrong delay, or is below $SYS, "
+                    + "$share or $oshare")
         case .filterInvalid:
             self.init(.unprocessableContent, code, "the topic filter is not allowed")
         case .propertyInvalid:

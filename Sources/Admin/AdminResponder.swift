@@ -31,10 +31,13 @@ struct AdminResponder: Sendable {
         _ request: Request, _ writer: consuming ResponseWriter, _ channel: any Channel
     ) async throws {
         let deadline = NIODeadline.now() + .nanoseconds(options.requestTime.nanoseconds)
+        let replyTime =
+            request.uri.path == RequestEndpoint.path ? Int64(RequestEndpoint.timeoutSecondsMax) : 0
         // Close the connection if anything hangs past the deadline, including a client that
         // trickles its body.
         let timeoutTask = channel.eventLoop.scheduleTask(
-            deadline: deadline + .nanoseconds(AdminLimits.lingerTime.nanoseconds)
+            deadline: deadline + .seconds(replyTime)
+                + .nanoseconds(AdminLimits.lingerTime.nanoseconds)
         ) { channel.close(promise: nil) }
         defer { timeoutTask.cancel() }
         if request.headers[.expect]?.lowercased() == "100-continue",

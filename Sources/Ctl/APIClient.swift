@@ -12,6 +12,7 @@ struct APIClient {
     let address: APIAddress
     private let key: String?
     private let timeout: Seconds
+    private var extraTime = Duration.zero
     /// The start of every URL. Its host is the name that the node's certificate must have.
     private let base: String
     private let transport: HTTPTransport
@@ -30,6 +31,13 @@ struct APIClient {
         }
         base = (tls?.serverName?.description ?? address.url) + "/api/v1/"
         transport = HTTPTransport(settings)
+    }
+
+    /// For a request that the node holds open on purpose.
+    func waiting(longerBy time: Duration) -> APIClient {
+        var client = self
+        client.extraTime = time
+        return client
     }
 
     /// Sends a request and returns the JSON response, or `null` if it has no body. `path` is
@@ -72,7 +80,7 @@ struct APIClient {
         if let key { headers.append(("Authorization", "Bearer \(key)")) }
         let exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
-            timeout: timeout.duration, responseBytesMax: Self.bodyBytesMax)
+            timeout: timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
         return try transport.sendAndWait(exchange).mapError { failure($0, of: method) }.get()
     }
 

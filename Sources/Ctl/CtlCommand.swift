@@ -17,7 +17,8 @@ package struct CtlCommand: ParsableCommand {
             """,
         subcommands: [
             ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
-            PublishCommand.self, WhyCommand.self, TraceCommand.self,
+            PublishCommand.self, RequestCommand.self, DelayedCommand.self, GroupsCommand.self,
+            WhyCommand.self, TraceCommand.self,
             SinksCommand.self, SourcesCommand.self, StreamsCommand.self,
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,

@@ -170,7 +170,8 @@ struct StreamsCommand: ParsableCommand {
             return CtlReport(
                 json: status,
                 text:
-                    "Messages left in the stream \(status.cell("name")): \(status.cell("messages"))."
+                    "Messages left in the stream \(status.cell("name")): "
+                    + "\(status.cell("messages"))."
             )
         }
     }

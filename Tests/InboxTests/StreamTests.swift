@@ -170,7 +170,7 @@ final class StreamTests {
             .streamTail(StreamTail(name, offset: 1, worker: InboxHarness.home, serial: 1)))
         #expect(host.responses[ticket] == nil)
         append(7...7)
-        let news = host.responses[ticket].flatMap(StreamNews.decode)
+        let news = host.responses[ticket].flatMap(StreamUpdate.decode)
         #expect(news?.end == 2)
         #expect(news?.tags == [Self.layout.onlyKey(of: Array("d/7/#".utf8))?.tag ?? 0])
     }

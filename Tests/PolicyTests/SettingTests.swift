@@ -47,7 +47,9 @@ struct SettingTests {
     @Test("every row reads and writes a field of its own", arguments: SettingTable.rows)
     func rowsAreIndependent(row: SettingRow) {
         var settings = TenantSettings()
-        let values = [0, 1, 2, 23, 1_024].map(SettingValue.number) + [.text("jobs")]
+        let values =
+            [0, 1, 2, 23, 1_024].map(SettingValue.number)
+            + ["jobs", "user", "named"].map(SettingValue.text)
         let other = values.first { $0 != row.defaultValue && row.allows($0) }
         row.write(other ?? row.defaultValue, to: &settings)
         #expect(row.read(settings) == other)

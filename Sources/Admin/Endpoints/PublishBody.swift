@@ -9,6 +9,8 @@ struct PublishBody: Decodable {
     let retain: Bool?
     let contentType, responseTopic, correlationDataBase64: String?
     let userProperties: [UserPropertyBody]?
+    /// Only `RequestEndpoint` takes this.
+    var timeoutSeconds: Double?
 }
 
 /// An MQTT 5 user property in a request or response.
@@ -19,6 +21,9 @@ struct UserPropertyBody: Codable {
 extension AdminPublish {
     /// Validates `body`, and that the caller of `request` may publish in its tenant.
     init(_ body: PublishBody, _ request: AdminRequest) throws(Problem) {
+        guard body.timeoutSeconds == nil else {
+            throw .member("timeoutSeconds", "absent in a publish")
+        }
         let tenant = try request.tenant(named: body.tenant)
         guard let topic = body.topic else { throw .missing("topic") }
         var message = AdminMessage(topic: Array(topic.utf8))

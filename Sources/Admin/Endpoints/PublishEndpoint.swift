@@ -16,15 +16,23 @@ enum PublishEndpoint {
         if let key = try BatchEndpoint.key(of: request) {
             return .json(try await BatchEndpoint.publishOnce(publish, key: key, request.client))
         }
+        return .json([
+            "outcome": try await send(publish, request.client)
+                ? "delivered" : "noMatchingSubscribers"
+        ])
+    }
+
+    /// Returns whether the topic has a subscriber.
+    static func send(_ publish: AdminPublish, _ client: AdminClient) async throws(Problem) -> Bool {
         // Choose the worker by topic, so that messages published in order are delivered in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard
-            case .published(let outcome) = try await request.client.queryOrThrow(
+            case .published(let outcome) = try await client.queryOrThrow(
                 .publish(publish), .any(topic))
         else { throw Problem(.unavailable) }
         switch outcome {
-        case .delivered: return .json(["outcome": "delivered"])
-        case .noMatchingSubscribers: return .json(["outcome": "noMatchingSubscribers"])
+        case .delivered: return true
+        case .noMatchingSubscribers: return false
         case .refused(let code): throw Problem(code, isRetained: publish.message.retain)
         }
     }

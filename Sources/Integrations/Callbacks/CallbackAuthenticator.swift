@@ -58,7 +58,7 @@ struct CallbackAuthenticator: Authenticator {
             let decision = try outcome.mapError(Self.refusal).get()
             switch decision.result {
             case .ignore: return .notMine
-            case .deny: throw .badUserOrPassword(decision.denial)
+            case .deny: throw decision.redirect ?? .badUserOrPassword(decision.denial)
             case .allow: break
             }
             return .accepted(

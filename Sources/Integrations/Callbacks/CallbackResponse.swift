@@ -1,3 +1,5 @@
+import Policy
+
 /// A callback's decision.
 struct CallbackResponse: Sendable {
     enum Result: String, Sendable {
@@ -11,6 +13,8 @@ struct CallbackResponse: Sendable {
     private let reason: String?
     /// What the `allow` of a login states.
     var identity = ExternalIdentity(tenant: .asClaimed)
+    /// Set if a login is denied because the client belongs to another server.
+    var redirect: AuthenticationRefusal?
 
     /// A denial and not a failure, because `ByPassPermCheckError` would let the client through.
     static let requestTooLong = CallbackResponse(

@@ -1,4 +1,5 @@
 import NodeSetup
+import Policy
 
 /// Reads a callback's decision from its response, in the configured format.
 struct ResponseParser: Sendable {
@@ -26,6 +27,9 @@ struct ResponseParser: Sendable {
         }
         let text = String(decoding: response.body, as: UTF8.self).trimmed
         let document = try document(response, text)
+        if format == .apus, reader != nil, document["result"]?.text == "redirect" {
+            return try redirect(document)
+        }
         var decision = try decision(status: status, text, document)
         guard decision.result == .allow else { return decision }
         if format == .apus { try checkNames(document) }
@@ -36,7 +40,39 @@ struct ResponseParser: Sendable {
             throw .failed(error.text + (error.option.map { " (\($0))" } ?? ""))
         }
         decision.identity.expiry = try expiry(document)
+        if format == .apus { decision.identity.connack = try connack(document) }
         return decision
+    }
+
+    private func redirect(_ document: ExactJSON) throws(Failure) -> CallbackResponse {
+        guard let server = document["serverReference"]?.text, !server.isEmpty,
+            ConnackAdditions.allows([server])
+        else {
+            throw .failed("a redirect needs the field 'serverReference', such as \"host:1883\"")
+        }
+        var decision = CallbackResponse(.deny)
+        decision.redirect = .redirect(to: server, isPermanent: document["permanent"]?.flag == true)
+        return decision
+    }
+
+    private func connack(_ document: ExactJSON) throws(Failure) -> ConnackAdditions? {
+        let (information, object) = (
+            document["responseInformation"]?.nonNull, document["userProperties"]?.nonNull
+        )
+        guard information != nil || object != nil else { return nil }
+        let pairs = (object?.members ?? [:]).compactMap { name, value in
+            value.text.map { (name.text, $0) }
+        }
+        guard information == nil || information?.text != nil,
+            object == nil || object?.members?.count == pairs.count,
+            let additions = ConnackAdditions(
+                responseInformation: information?.text, userProperties: pairs.sorted(by: <))
+        else {
+            throw .failed(
+                "'responseInformation' must be a string and 'userProperties' an object of strings, "
+                    + "with at most \(ConnackAdditions.bytesMax) bytes and no control characters")
+        }
+        return additions
     }
 
     /// A client can provoke most 4xx, so they must not be failures, which a tenant may bypass.
@@ -99,7 +135,10 @@ struct ResponseParser: Sendable {
 
     /// A field that is not read could be a misspelt restriction. Ignoring it would widen access.
     private func checkNames(_ document: ExactJSON) throws(Failure) {
-        let paths = ["result", "reason"] + (reader.map { $0.paths + ["expiresAt"] } ?? [])
+        let paths =
+            ["result", "reason"]
+            + (reader.map { $0.paths + ["expiresAt", "responseInformation", "userProperties"] }
+                ?? [])
         let unknown = document.members?.keys.filter { name in
             !paths.contains { ($0 + ".").utf8.starts(with: (name.text + ".").utf8) }
         }

@@ -9,6 +9,7 @@ struct ExternalIdentity: Sendable {
     var rules: [String]?
     /// Seconds since 1970.
     var expiry: Double?
+    var connack: ConnackAdditions?
 
     /// `subject` names the token or response in errors.
     func principal(
@@ -31,6 +32,8 @@ struct ExternalIdentity: Sendable {
         } catch {
             throw .notAuthorized(error.description)
         }
-        return try grant.principal(user: user, stated: tenant, request, rule)
+        var principal = try grant.principal(user: user, stated: tenant, request, rule)
+        principal.connack = connack
+        return principal
     }
 }

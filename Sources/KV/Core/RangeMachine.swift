@@ -63,6 +63,9 @@ package protocol RangeMachine: AnyObject {
     /// leader starts with empty volatile state.
     func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput)
 
+    /// A new leader has begun to ask all workers for their connections, or has all responses.
+    func ownerResyncChanged(isRunning: Bool, output: MachineOutput)
+
     /// Sets the range's ID and boundaries. Called when the host adds the machine, and after every
     /// split or merge.
     func rangeChanged(_ descriptor: RangeDescriptor)
@@ -178,6 +181,7 @@ extension RangeMachine {
     package var size: RangeSize { RangeSize() }
     package var largestRecordBytes: Int { 0 }
     package var trimmedBytes: UInt64 { 0 }
+    package func ownerResyncChanged(isRunning: Bool, output: MachineOutput) {}
     /// Splits in one step by default, for machines that are always small.
     package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         splitOff(at: key, output: output)

@@ -52,6 +52,11 @@ package struct TopicFilter: Equatable, Sendable {
         return result
     }
 
+    /// Whether the protocol allows this filter.
+    package static func isValid(_ filter: [UInt8]) -> Bool {
+        filter.withRawSpan { (try? parse($0, ByteRange(whole: $0), .protocolLimits)) != nil }
+    }
+
     private mutating func takeGroup(
         _ bytes: RawSpan, _ part: ByteRange, _ share: ShareKind, prefixSize: Int
     ) throws(TopicFault) {

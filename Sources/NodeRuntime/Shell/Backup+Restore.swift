@@ -72,7 +72,9 @@ extension Backup {
             inbox.survey(row, of: record)
             guard case .subscription(let subscription) = row, let record else { return }
             let shared = SharedName(subscription.filter)
-            if let shared { inbox.addMember(record, to: shared.inbox(record.name.tenant)) }
+            if let shared, record.name.clientID.first != 0 {
+                inbox.addMember(record, to: shared.inbox(record.name.tenant))
+            }
             let route = Route(
                 tenant: record.name.tenant, filter: shared?.filter ?? subscription.filter,
                 group: shared?.group,

@@ -241,6 +241,11 @@ final class NodeChannel: Sendable {
         throw SinkError(.conflict, "\(subject) keeps changing; retry")
     }
 
+    /// Removes a tombstone. Returns true once this node sees that, also if another node was faster.
+    func remove(_ key: StoredKey, revision: UInt64) -> Bool {
+        (try? change([.delete(key, if: .revision(revision))]) ?? change([])) != nil
+    }
+
     /// The configuration with every change that was made on any node before this call.
     func currentConfiguration() throws(SinkError) -> StoredConfiguration {
         let revision = try change([])

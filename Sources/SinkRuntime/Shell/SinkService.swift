@@ -20,11 +20,11 @@ package final class SinkService: NodeService, Sendable {
     private let wakeup = Wakeup()
     private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
     private let started = Latch()
-    private let streams: StreamSupervisor
+    private let streams: DefinitionSupervisor
 
     package init(_ environment: SinkEnvironment) {
         self.environment = environment
-        streams = StreamSupervisor(environment)
+        streams = DefinitionSupervisor(environment)
     }
 
     package func start() throws(NodeStartError) {

@@ -186,6 +186,16 @@ class Node:
         with self.connect(client_id, **options) as client:
             return client.code
 
+    def lead_inboxes(self):
+        """Makes this node the leader of every inbox range."""
+        with self.connect("probe"):
+            own = self.api("GET", "/sessions/probe").json["node"]
+
+        def transfer():
+            ranges = self.api("GET", "/cluster/ranges?store=inbox").json["ranges"]
+            return [self.ctl("range", "transfer", one["id"], own) for one in ranges if one.get("leader") != own]
+        wait_until(lambda: not transfer(), f"node {self.name} leads every inbox range")
+
     def ctl(self, *arguments, stdin="", environment=None):
         defaults = {"APUSCTL_URL": self.url} | ({"APUSCTL_API_KEY": self.key} if self.key else {})
         return apus("ctl", *arguments, stdin=stdin, environment=defaults | (environment or {}))

@@ -161,6 +161,17 @@ class Client:
         self.ping()
         return [self._messages.popleft() for _ in range(len(self._messages))]
 
+    def unacknowledged(self):
+        """Yields topic, packet ID and payload of the QoS 1 messages that have arrived. Skips other packets."""
+        while True:
+            try:
+                first, reader = self._read_frame(time.monotonic() + 0.001)
+            except TimeoutError:
+                return
+            if first >> 4 == PUBLISH:
+                topic, packet_id, _ = reader.read("text"), reader.take(2), reader.properties()
+                yield topic, packet_id, reader.rest
+
     def ping(self):
         self.send(PINGREQ)
         self.expect(PINGRESP)

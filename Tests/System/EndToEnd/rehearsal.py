@@ -62,7 +62,7 @@ def eventually(problem):
 
 
 class Site:
-    """The cluster with its users, sink and stream, and what is observed of them."""
+    """The cluster with its users, sink, stream and group, and what is observed of them."""
 
     def __init__(self, cluster, size, is_compact):
         self.cluster, self.size = cluster, size
@@ -92,6 +92,8 @@ class Site:
         assert self.nodes[0].api("PUT", "/sinks/archive", definition).status == 201
         stream = {"topics": ["data/#"], "partitions": 4, "keep": {"bytes": "128MiB"}}
         assert self.nodes[0].api("PUT", "/streams/history?tenant=fleet", stream).status == 201
+        group = {"filter": "data/#", "strategy": "topic[1]"}
+        assert self.nodes[0].api("PUT", "/groups/keyed?tenant=fleet", group).status == 201
         self.generate("device", [f"fleet/device-{number + 1}" for number in range(size.devices)])
         self.generate("casualty", [f"fleet/casualty-{number + 1}" for number in range(20)])
         self.secrets = self.generate("service", ["fleet/service", "quiet/service"])

@@ -35,6 +35,11 @@ groups:
     version: 5
     session: persistent
     subscribe: $share/backend/data/#
+  keyed:
+    <<: *service
+    count: 2
+    session: persistent
+    subscribe: $share/keyed/data/#
   # Unlike a shared group, it can check the order.
   archive:
     <<: *service
@@ -66,7 +71,7 @@ groups:
 
 stages:
   - register: sleepers
-  - connect: [backend, archive, historians, dashboards, maker, quiet, casualties, devices]
+  - connect: [backend, keyed, archive, historians, dashboards, maker, quiet, casualties, devices]
   - rate: {quiet: 20}
     ramp: {devices: "${RATE}"}
     duration: ${STEP}
@@ -74,7 +79,7 @@ stages:
   - shuffle:
       - {name: firmware rollout, broadcast: maker, duration: "${STEP}"}
       - {name: reconnect storm, reconnect: devices, drop: casualties, duration: "${STEP}"}
-      - {name: backend deployment, drop: backend, percent: 50, for: "${LENGTH}", duration: "${STEP}"}
+      - {name: backend deployment, drop: [backend, keyed], percent: 50, for: "${LENGTH}", duration: "${STEP}"}
       - {name: stalled dashboards, stall: [dashboards, historians], for: "${LENGTH}", duration: "${STEP}"}
       - {name: slow sink, run: $CAUSE/slow_sink, duration: "${STEP}"}
       - {name: slow disk, run: $CAUSE/slow_disk, duration: "${STEP}"}

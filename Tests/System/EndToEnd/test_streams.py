@@ -181,7 +181,7 @@ class FailureTests(StreamTest):
     FILTER = "$replay/fleet/since=1h/+/fleet/7/#"
 
     def start_paho(self, port, protocol):
-        found, client = [], paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=protocol)
+        found, client = [], paho.Client(protocol=protocol)
         client.message_callback_add(self.FILTER, lambda _client, _data, message: found.append(int(message.payload)))
         client.connect("127.0.0.1", int(port))
         client.subscribe(self.FILTER, 1)
@@ -199,15 +199,6 @@ class FailureTests(StreamTest):
         self.addCleanup(process.kill)
         return lambda: [int(line) for line in path.read_text().split()]
 
-    def lead_inboxes(self, node):
-        with node.connect("probe"):
-            own = node.api("GET", "/sessions/probe").json["node"]
-        ranges = node.api("GET", "/cluster/ranges").json["ranges"]
-        others = [one["id"] for one in ranges if one["id"].startswith("inbox") and one.get("leader") != own]
-        for name in others:
-            node.ctl("range", "transfer", name, own)
-        return not others
-
     def test_real_clients_replay_through_a_split_and_the_loss_of_the_leader(self):
         self.define("fleet", key="topic[1]")
         self.publish("fleet/7/t", range(300))
@@ -219,7 +210,7 @@ class FailureTests(StreamTest):
         self.assertLess(self.node.api("POST", "/cluster/presplit", {"store": "inbox", "count": 16}).status, 300)
         self.publish("fleet/7/t", range(300, 600))
         self.assertEqual(self.node.ctl("range", "presplit", "--store", "inbox", "--count", 16, "--wait").returncode, 0)
-        wait_until(lambda: self.lead_inboxes(self.nodes[2]), "one node leads every inbox range")
+        self.nodes[2].lead_inboxes()
         self.publish("fleet/7/t", range(600, 700))
         self.nodes[2].kill()
         self.publish("fleet/7/t", range(700, 800))

@@ -17,6 +17,7 @@ enum SettingEndpoint {
         ("Shared subscriptions", [12, 105, 18, 30, 116, 130]),
         ("Retained messages", [9, 38, 124, 125, 126, 127, 128, 129]),
         ("Rates and fan-out", [20, 21, 22, 23, 121, 122, 123, 31, 32]),
+        ("Backends and firmware", [200, 201, 202, 203, 204]),
         ("Access and events", [7, 180, 160, 5]),
         ("Without effect", [27, 28]),
     ]
@@ -41,7 +42,7 @@ enum SettingEndpoint {
                 ("number", unlimited == nil ? [] : ["unlimited"], range)
             case .optionalNumber(_, let range): ("number", ["auto"], range)
             case .policy: ("choice", SlowConsumerPolicy.allCases.map(\.name), nil)
-            case .groups, .subscribers: ("text", [], nil)
+            case .text: ("text", [], nil)
             }
         let standard: JSONValue =
             switch SettingJSON(row, row.defaultValue) {

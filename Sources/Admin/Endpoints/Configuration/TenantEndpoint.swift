@@ -221,9 +221,10 @@ enum TenantEndpoint {
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let subject = "stored tenant '\(name)'"
         let connectors = try request.storedConfiguration().connectors.map(\.record)
+        let groups = try request.storedConfiguration().groups(in: .only(name))
         let streams = try request.storedConfiguration().streams(in: .only(name))
         if let left = connectors.first(where: { $0.tenant == name && !$0.isDeleted })?.subject
-            ?? streams.first?.record.subject
+            ?? streams.first?.record.subject ?? groups.first?.record.subject
         {
             throw Problem(
                 .conflict, "tenantNotEmpty",

@@ -1,6 +1,7 @@
 import Base
 import MQTT
 import NodeAPI
+import Policy
 
 /// Endpoints that list shared groups and show the messages in a queue.
 enum QueueEndpoint {
@@ -31,7 +32,12 @@ enum QueueEndpoint {
             list.cursor = cursor
             if cursor.isEmpty || list.limit <= 0 { break }
         }
-        return .json(Page(found.map(GroupBody.init), cursor: PageCursor(next: list.cursor)))
+        let declared = request.configurationStore.snapshot.groups(in: .only(list.tenant)).map(
+            \.record)
+        return .json(
+            Page(
+                found.map { GroupBody($0, among: declared) }, cursor: PageCursor(next: list.cursor))
+        )
     }
 
     static func ofSession(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -46,7 +52,13 @@ enum QueueEndpoint {
     }
 
     static func ofGroup(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try page(try await request.client.data(.groupQueue(try list(request))))
+        var list = try list(request)
+        if let declared = request.configurationStore.snapshot.group(
+            list.pattern.text, in: list.tenant)
+        {
+            list.pattern = Array(declared.record.subscription.utf8)
+        }
+        return try page(try await request.client.data(.groupQueue(list)))
     }
 
     private static func page(_ response: DataResponse) throws(Problem) -> APIResponse {
@@ -66,9 +78,14 @@ extension PageCursor {
 private struct GroupBody: Encodable {
     let name, group, filter: String
     let ordered: Bool
+    /// Nil unless the group is declared.
+    let strategy: String?
     let members, onlineMembers, queuedMessages, queuedBytes, inFlight: Int
 
-    init(_ summary: AdminGroup) {
+    init(_ summary: AdminGroup, among declared: [StoredGroup]) {
+        strategy =
+            declared.first { $0.subscription.utf8.elementsEqual(summary.name) }?.strategy
+            .description
         let parts = summary.name.split(
             separator: UInt8(ascii: "/"), maxSplits: 2, omittingEmptySubsequences: false
         ).map { Array($0).text }
@@ -81,41 +98,5 @@ private struct GroupBody: Encodable {
         queuedMessages = summary.queuedMessages
         queuedBytes = summary.queuedBytes
         inFlight = summary.leasedMessages
-    }
-}
-
-private struct QueuedMessageBody: Encodable {
-    let topic, publisher: String
-    let qos: UInt8
-    let retain, payloadTruncated: Bool
-    let publishedAt: UInt64
-    let expiresAt: UInt64?
-    let payloadBytes: Int
-    let payloadFormatIndicator: UInt8?
-    let contentType, responseTopic, correlationDataBase64: String?
-    let userProperties: [UserPropertyBody]?
-    /// Exactly one is set: `payload` if the returned bytes are UTF-8.
-    let payload, payloadBase64: String?
-
-    init(_ queued: AdminQueuedMessage) {
-        let (message, properties) = (queued.message, queued.message.properties)
-        topic = message.topic.text
-        publisher = message.publisher.text
-        qos = message.qos.rawValue
-        retain = message.retain
-        publishedAt = message.publishedAt
-        expiresAt = message.expirySeconds.map { message.publishedAt + UInt64($0) * 1_000 }
-        payloadBytes = queued.payloadBytes
-        payloadTruncated = message.payload.count < queued.payloadBytes
-        payloadFormatIndicator = properties.payloadFormat
-        contentType = properties.contentType?.text
-        responseTopic = properties.responseTopic?.text
-        correlationDataBase64 = properties.correlationData?.base64
-        let pairs = properties.userProperties.map {
-            UserPropertyBody(name: $0.name.text, value: $0.value.text)
-        }
-        userProperties = pairs.isEmpty ? nil : pairs
-        payload = String(validating: message.payload, as: UTF8.self)
-        payloadBase64 = payload == nil ? message.payload.base64 : nil
     }
 }

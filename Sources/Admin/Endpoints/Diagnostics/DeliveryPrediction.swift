@@ -15,6 +15,7 @@ struct DeliveryPrediction {
     private let query: WhyQuery
     private let client: AdminClient
     private let maySeeAllTenants: Bool
+    private let hasExtendedTopics: Bool
     private(set) var findings: [Finding] = []
     /// The subscription by which the receiver would get the message.
     private(set) var subscription: AdminSubscription?
@@ -25,6 +26,8 @@ struct DeliveryPrediction {
         self.query = query
         client = request.client
         maySeeAllTenants = request.caller.tenant == nil
+        hasExtendedTopics =
+            request.configurationStore.tenants.settings(for: query.receiver.tenant).extendedTopics
     }
 
     /// A range without a quorum is a finding and not an error, because it is a reason for missing
@@ -51,6 +54,7 @@ struct DeliveryPrediction {
     }
 
     private mutating func predict() async throws(Problem) {
+        checkPrefixes(["$delayed/"], of: [query.topic])
         if !query.topic.isEmpty { try await check(.none, query.receiver, nil, query.qos) }
         if let publisher = query.publisher { try await checkPublisher(publisher) }
         guard query.sink == nil else { return }
@@ -65,8 +69,19 @@ struct DeliveryPrediction {
         self.session = session
         await describe(session)
         guard !query.topic.isEmpty else { return }
-        let match = SubscriptionMatch(try await subscriptions(of: session), topic: query.topic)
-        try await follow(match, session)
+        let all = try await subscriptions(of: session)
+        checkPrefixes(["$exclusive/", "$queue/"], of: all.map(\.filter))
+        try await follow(SubscriptionMatch(all, topic: query.topic), session)
+    }
+
+    private mutating func checkPrefixes(_ prefixes: [String], of names: [[UInt8]]) {
+        for prefix in prefixes
+        where !hasExtendedTopics && names.contains(where: { $0.starts(with: prefix.utf8) }) {
+            add(
+                "extendedTopicsOff", .none,
+                "\(prefix) is an ordinary topic level, because the tenant has ExtendedTopics=false."
+            )
+        }
     }
 
     private mutating func add(_ code: String, _ effect: Finding.Effect, _ text: String) {

@@ -21,8 +21,10 @@ enum StreamPrediction {
             Finding(
                 "keptInStream", .none,
                 "The \($0.subject) keeps the message for \(Units.text(duration: $0.age)), within "
-                    + "\(Units.text(bytes: $0.bytes)). A client that replays it gets the message without an "
-                    + "ordinary subscription, if it may subscribe to the topic and to $stream/\($0.name)."
+                    + "\(Units.text(bytes: $0.bytes)). A client that replays it gets "
+                    + "the message without an "
+                    + "ordinary subscription, if it may subscribe to the topic and "
+                    + "to $stream/\($0.name)."
             )
         }
     }

@@ -67,7 +67,8 @@ extension StreamEndpoint {
         guard let page else {
             throw invalid(
                 "step",
-                "a duration such as 5m that divides the time into at most \(StreamSeries.stepsMax) steps"
+                "a duration such as 5m that divides the time into at most "
+                    + "\(StreamSeries.stepsMax) steps"
             )
         }
         return .json(page)

@@ -5,6 +5,7 @@ import { clientColumn, numberColumn, statusColumn, textColumn } from "./columns.
 import { fill } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
 import { button } from "./forms.js";
+import { askForGroup, askToWithdraw } from "./group-form.js";
 import { queueTable } from "./message.js";
 import { pagedTable, readList, table } from "./table.js";
 import { badge, card, empty, errorNotice, link, mono, muted, row, stack } from "./widgets.js";
@@ -23,20 +24,25 @@ const sessionColumns = [
 ];
 
 /** @param {PageContext} context */
-export function queuesPage({ tenant, reload }) {
+export function queuesPage(context) {
+  const { tenant, reload } = context;
   /** @type {Column<Group>[]} */
   const columns = [
     ["Subscription", ({ name }) => link("group", { tenant, group: name }, mono(name)), "long",
       ({ name }) => name],
     ["Members online", ({ members, onlineMembers }) =>
       badge(onlineMembers > 0 ? "good" : "warn", `${count(onlineMembers)} of ${count(members)}`)],
-    ["Order", (group) => (group.ordered ? "by topic" : "none")],
+    ["Strategy", (group) => group.strategy ?? (group.ordered ? "publisher" : "none")],
     numberColumn("In flight", (group) => group.inFlight),
     numberColumn("Backlog", (group) => group.queuedMessages),
     numberColumn("Backlog size", (group) => group.queuedBytes, bytes),
+    ["", (group) => group.strategy && row(
+      button("Edit", () => askForGroup(context, group), { role: "admin" }),
+      button("Withdraw", () => askToWithdraw(context, group), { role: "admin" }))],
   ];
+  const declare = button("Declare group", () => askForGroup(context), { role: "admin" });
   return [
-    card({ title: "Shared groups", actions: button("Refresh", reload) },
+    card({ title: "Shared groups", actions: row(declare, button("Refresh", reload)) },
       pagedTable("/groups", { tenant }, columns, "No client has a shared subscription.")),
     card({ title: "Slow consumers" }, slowConsumers(tenant)),
   ];

@@ -11,6 +11,7 @@ import { dropsPage, refusalsPage } from "./page-incidents.js";
 import { keysPage } from "./page-keys.js";
 import { logPage } from "./page-log.js";
 import { messagesPage } from "./page-messages.js";
+import { delayedPage } from "./page-delayed.js";
 import { overviewPage } from "./page-overview.js";
 import { groupPage, queuesPage } from "./page-queues.js";
 import { rangesPage } from "./page-ranges.js";
@@ -118,6 +119,11 @@ export const pages = [
     name: "retained", title: "Retained messages", parent: "topics", isTab: true,
     summary: "The last retained message of each topic.",
     scope: "tenant", render: retainedPage,
+  },
+  {
+    name: "delayed", title: "Delayed", parent: "topics", isTab: true,
+    summary: "The messages that wait for their time.",
+    scope: "tenant", render: delayedPage,
   },
   {
     name: "messages", title: "Publish and watch", parent: "topics", isTab: true,

@@ -1,5 +1,6 @@
-// Shows a payload as indented JSON, text, a hex dump or base64.
+// Shows a payload as indented JSON, Sparkplug B, text, a hex dump or base64.
 
+import { request } from "./api.js";
 import { showDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
 import { bytes } from "./format.js";
@@ -112,6 +113,18 @@ export function payloadPreview(message) {
     : el("button", { type: "button", class: "preview", click }, mono(text));
 }
 
+/**
+ * The node decodes the payload, so that it looks as it does to a sink's template.
+ * @param {Uint8Array} data
+ */
+function sparkplug(data) {
+  const result = el("span", {}, "Decoding…");
+  request("POST", "/sparkplug", {}, { payloadBase64: btoa(latin1(data)) }).then(
+    ({ json }) => fill(result, json ? indentedJSON(json) : "This is not valid Sparkplug B."),
+    (error) => fill(result, error.message));
+  return result;
+}
+
 /** Keeps the chosen notation and the scroll position when it gets another payload. */
 export class PayloadView {
   /** @param {Payload} message */
@@ -130,21 +143,24 @@ export class PayloadView {
     this.show(message);
   }
 
-  /** @param {Payload} message */
+  /** @param {Payload & {topic?: string}} message */
   show(message) {
     const data = bytesOf(message);
     const start = data.subarray(0, shownBytesMax);
     const size = message.payloadBytes ?? data.length;
     const isJSON = start.length === size && parseJSON(message.payload) !== undefined;
+    const isSparkplug = !isJSON && start.length === size && size > 0
+      && /(^|\/)spBv1\.0\//.test(message.topic ?? "");
     /** @type {Record<string, () => Content>} */
     const notations = {
       ...(isJSON && { JSON: () => indentedJSON(message.payload ?? "") }),
+      ...(isSparkplug && { Sparkplug: () => sparkplug(data) }),
       Text: () => new TextDecoder().decode(start),
       Hex: () => hexDump(start),
       Base64: () => btoa(latin1(start)),
     };
     const names = Object.keys(notations);
-    const usual = isBinary(message) ? "Hex" : names[0];
+    const usual = isBinary(message) && !isSparkplug ? "Hex" : names[0];
     const current = names.includes(this.notation) ? this.notation : usual;
     this.tools.hidden = this.body.hidden = data.length === 0;
     fill(this.tools,

@@ -5,7 +5,7 @@ import { openDialog } from "./dialog.js";
 import { el } from "./dom.js";
 import { time } from "./format.js";
 import { checkbox, field, input, literal, qosSelect, select } from "./forms.js";
-import { parseJSON } from "./payload.js";
+import { parseJSON, previewText } from "./payload.js";
 import { toast } from "./toast.js";
 import { disclosure, grid } from "./widgets.js";
 
@@ -22,6 +22,7 @@ export function publishFields({ topic, payload, payloadBase64, qos = 1, retain }
       select("Payload is", "notation", notations, payloadBase64 ? "base64" : "text"),
       qosSelect(String(qos))),
     checkbox("Retain", "retain", { checked: retain }),
+    checkbox("Wait for a reply", "awaitsReply"),
     disclosure("MQTT 5 properties",
       input("Content type", "contentType"),
       input("Response topic", "responseTopic"),
@@ -63,14 +64,15 @@ function userProperty(line) {
  */
 export async function publish(tenant, values) {
   const { topic, qos, retain, contentType, responseTopic, expiry, properties } = values;
-  const { outcome } = await request("POST", "/publish", {}, {
+  const response = await request("POST", values.awaitsReply ? "/request" : "/publish", {}, {
     tenant, topic, ...payloadOf(values), qos: Number(qos), retain: Boolean(retain),
     contentType: contentType || undefined, responseTopic: responseTopic || undefined,
     messageExpiryInterval: Number(expiry) || undefined,
     userProperties: properties.split("\n").filter(Boolean).map(userProperty),
   });
+  if (values.awaitsReply) return ["good", `Reply: ${previewText(response)}`];
   const published = `Published at ${time(Date.now())}.`;
-  return outcome === "noMatchingSubscribers"
+  return response.outcome === "noMatchingSubscribers"
     ? ["info", `${published} No client is subscribed to this topic.`] : ["good", published];
 }
 

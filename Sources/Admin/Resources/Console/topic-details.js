@@ -115,7 +115,7 @@ export function topicDetails(index, level, tenant, signal) {
     payload.element.hidden = !last;
     if (!last || last === shown) return;
     shown = last;
-    payload.show(last);
+    payload.show({ ...last, topic });
     chart.update();
     fill(earlier, history.length > 1 && card({ title: "History" },
       table(historyColumns, history.slice(-historyRowsMax).reverse(), "")));

@@ -123,7 +123,7 @@ interface Will {
 interface SessionDetail extends Session { will?: Will; subscriptions: Subscription[] }
 interface Group {
   name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
-  queuedMessages: number; queuedBytes: number;
+  queuedMessages: number; queuedBytes: number; group: string; filter: string; strategy?: string;
 }
 
 interface Payload { payload?: string; payloadBase64?: string; payloadBytes?: number }

@@ -8,7 +8,7 @@ import KV
 /// within a turn.
 struct TurnClock {
     /// Message time stands for wall time while they differ by no more milliseconds than this.
-    private static var offsetMin: UInt64 { 100 }
+    static var offsetMin: UInt64 { 100 }
 
     private(set) var now: Instant
     private(set) var wallTime: WallTime

@@ -350,6 +350,7 @@ extension PlanDraft.Group {
             firstMember: UInt32(first),
             memberCount: UInt32(members.count - first), ownCount: UInt32(here.count),
             nodeCount: UInt32(here.count + near.count),
-            transientCount: UInt32(transients.count), turn: turn, kind: group.kind)
+            transientCount: UInt32(transients.count), turn: turn, kind: group.kind,
+            isDeclared: stored.contains { $0.clientID.first == 0 })
     }
 }

@@ -103,6 +103,8 @@ package struct PlanGroup {
     package var transientCount: UInt32
     package var turn: GroupTurn
     package var kind: GroupKind
+    /// A declared group has a route of its own, whose client ID begins with a zero byte.
+    package var isDeclared = false
 
     @inlinable
     package var memberRange: Range<Int> {

@@ -96,7 +96,7 @@ package struct InboxRowReader {
         // the same ID would be acknowledged as a duplicate and lost.
         case .inbound: return .obsolete
         case .outbox, .source, .will, .idempotency, .streamHead, .streamSegment, .streamSlot,
-            .streamMessage, .replay:
+            .streamMessage, .replay, .declaration, .delayed:
             return .other
         }
     }

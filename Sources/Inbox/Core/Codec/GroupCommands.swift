@@ -36,6 +36,8 @@ package struct GroupJoinCommand: Equatable, Sendable {
     /// Identifies one incarnation of the member; see `GroupMemberName`.
     package var member: [UInt8]
     package var limits: QueueLimits
+    /// The join is refused if the group has another member. From `ClusterVersion.budgets` on.
+    package var isSole = false
 
     package init(group: SessionName, member: [UInt8], limits: QueueLimits) {
         self.group = group
@@ -47,12 +49,14 @@ package struct GroupJoinCommand: Equatable, Sendable {
         group.encode(into: &writer)
         writer.append(lengthPrefixed16: member)
         limits.encode(into: &writer)
+        if isSole { writer.append(1) }
     }
 
     init(_ fields: inout FieldReader) {
         group = SessionName(&fields)
         member = fields.bytes16()
         limits = QueueLimits(&fields)
+        isSole = fields.remaining > 0 && fields.flag()
     }
 }
 

@@ -29,13 +29,16 @@ package enum InboxCommand: Equatable, Sendable {
     case defineStream(DefineStreamCommand)
     case purgeStream(PurgeStreamCommand)
     case feed(FeedCommand)
+    case declareGroup(SessionName, GroupDeclaration)
+    case delay(DelayCommand)
+    case cancelDelayed(SessionName, [DelayedID])
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
         case attach = 1, detach, subscribe, unsubscribe, completeIntents, insert, acknowledge
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
-        case defineStream, purgeStream, feed
+        case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
     }
 
     var kind: Kind {
@@ -63,6 +66,9 @@ package enum InboxCommand: Equatable, Sendable {
         case .defineStream: .defineStream
         case .purgeStream: .purgeStream
         case .feed: .feed
+        case .declareGroup: .declareGroup
+        case .delay: .delay
+        case .cancelDelayed: .cancelDelayed
         }
     }
 
@@ -101,6 +107,13 @@ package enum InboxCommand: Equatable, Sendable {
         case .defineStream(let command): command.encode(into: &writer)
         case .purgeStream(let command): command.encode(into: &writer)
         case .feed(let command): command.encode(into: &writer)
+        case .declareGroup(let group, let declaration):
+            group.encode(into: &writer)
+            declaration.encode(into: &writer)
+        case .delay(let command): command.encode(into: &writer)
+        case .cancelDelayed(let shard, let ids):
+            shard.encode(into: &writer)
+            writer.append(list16: ids) { $1.encode(into: &$0) }
         }
     }
 
@@ -141,6 +154,12 @@ package enum InboxCommand: Equatable, Sendable {
             case .defineStream: .defineStream(DefineStreamCommand(&fields))
             case .purgeStream: .purgeStream(PurgeStreamCommand(&fields))
             case .feed: .feed(FeedCommand(&fields))
+            case .declareGroup: .declareGroup(SessionName(&fields), GroupDeclaration(&fields))
+            case .delay: .delay(DelayCommand(&fields))
+            case .cancelDelayed:
+                .cancelDelayed(
+                    SessionName(&fields),
+                    fields.list16(countMax: InboxLimits.itemsPerCommandMax) { DelayedID(&$0) })
             }
         return fields.isValid ? command : nil
     }

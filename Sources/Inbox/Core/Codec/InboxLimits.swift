@@ -129,6 +129,8 @@ package enum InboxLimits {
     package static let groupLeaseBytesPerMember = 1 << 20
     /// The number of members whose loads are compared for one message.
     static let groupChoices = 16
+    /// How long a new leader waits to learn what the members of a group without keys hold.
+    static let claimWaitMilliseconds: UInt64 = 250
     /// A member that has refused this many of the queued messages gets no further leases.
     package static let groupRefusalsPerMember = 8_192
     /// The number of messages that wait for an offline member because no online one may read them.

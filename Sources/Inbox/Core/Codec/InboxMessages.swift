@@ -391,8 +391,10 @@ package struct GroupCreditMessage: Equatable, Sendable {
     package var ownerEpoch: OwnerEpoch
     /// Nil, and not encoded, unless the member has been denied a message.
     package var access: GroupMemberAccess?
-    /// Encoded, in the last four bytes, only for a member of an ordered group.
+    /// Set only for a member of an ordered group.
     package var tag = MemberTag.none
+    /// The leases that the member has. Sent to a new leader, from `ClusterVersion.budgets` on.
+    package var held: [UInt64] = []
 
     package init(
         group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32,
@@ -412,8 +414,9 @@ package struct GroupCreditMessage: Equatable, Sendable {
         writer.append(bigEndian: connectionToken)
         writer.append(bigEndian: credit)
         writer.append(bigEndian: ownerEpoch.rawValue)
-        access?.encode(into: &writer)
-        if tag != .none { writer.append(bigEndian: tag.rawValue) }
+        (access ?? (held.isEmpty ? nil : GroupMemberAccess()))?.encode(into: &writer)
+        if tag != .none || !held.isEmpty { writer.append(bigEndian: tag.rawValue) }
+        if !held.isEmpty { writer.append(list16: held) { $0.append(bigEndian: $1) } }
     }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupCreditMessage? {
@@ -424,6 +427,7 @@ package struct GroupCreditMessage: Equatable, Sendable {
             credit: fields.u32(), ownerEpoch: OwnerEpoch(fields.u64()))
         if fields.remaining > 4 { message.access = GroupMemberAccess(&fields) }
         if fields.remaining > 0 { message.tag = MemberTag(rawValue: fields.u32()) }
+        if fields.remaining > 0 { message.held = fields.list16 { $0.u64() } }
         return fields.isComplete ? message : nil
     }
 }

@@ -40,11 +40,14 @@ package enum InboxQuery: Equatable, Sendable {
     case streamRead(StreamRead)
     case streamTail(StreamTail)
     case replays(SessionName)
+    /// These also exist from `ClusterVersion.budgets` on.
+    case declaration(SessionName)
+    case delayed(DelayedQuery)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
-        case streamState, streamRead, streamTail, replays
+        case streamState, streamRead, streamTail, replays, declaration, delayed
     }
 
     private var kind: Kind {
@@ -66,6 +69,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .streamState: .streamState
         case .streamRead: .streamRead
         case .streamTail: .streamTail
+        case .declaration: .declaration
+        case .delayed: .delayed
         case .replays: .replays
         }
     }
@@ -94,7 +99,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .pendingSources: break
         case .resubscribe(let command): command.encode(into: &writer)
         case .show(let session), .owner(let session), .streamState(let session),
-            .replays(let session):
+            .replays(let session), .declaration(let session):
             session.encode(into: &writer)
         case .subscriptions(let session, let skip):
             session.encode(into: &writer)
@@ -105,6 +110,7 @@ package enum InboxQuery: Equatable, Sendable {
             writer.append(bigEndian: packetID)
         case .streamRead(let read): read.encode(into: &writer)
         case .streamTail(let tail): tail.encode(into: &writer)
+        case .delayed(let query): query.encode(into: &writer)
         }
         return writer.array
     }
@@ -127,6 +133,8 @@ package enum InboxQuery: Equatable, Sendable {
             case .streamState: .streamState(SessionName(&fields))
             case .streamRead: .streamRead(StreamRead(&fields))
             case .streamTail: .streamTail(StreamTail(&fields))
+            case .declaration: .declaration(SessionName(&fields))
+            case .delayed: .delayed(DelayedQuery(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records: .records(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .show: .show(SessionName(&fields))

@@ -1,20 +1,28 @@
 import Base
 
-/// Names the member of an ordered group that a queued message is for.
+/// Names the member of an ordered group that a queued message is for, or in a declared group the
+/// key from which `GroupKeys` derives that member.
 ///
 /// From `ClusterVersion.budgets` on, QoS 2 from an outbox passes through the group's queue, which
 /// deduplicates it. The publisher's worker still chooses the member, as for any other message.
 package struct MemberTag: Hashable, Sendable {
-    /// A hash, whose lowest two bits are 1 for a clean session and 2 for a persistent one.
+    /// A hash, whose lowest two bits are 1 for a clean session, 2 for a persistent one, 3 for a
+    /// key.
     package let rawValue: UInt32
 
     /// Any member may get the message.
     package static var none: MemberTag { MemberTag(rawValue: 0) }
 
+    /// The key of all messages under the strategy `single`.
+    static var single: MemberTag { MemberTag(rawValue: 3) }
+
     var isStored: Bool { rawValue & 3 == 2 }
+    var isKey: Bool { rawValue & 3 == 3 }
 }
 
 extension MemberTag {
+    init(keyHash: UInt64) { rawValue = max(UInt32(keyHash >> 32) | 3, 7) }
+
     package init(storedClientID: [UInt8]) {
         rawValue = UInt32(truncatingIfNeeded: BucketHash.hash(storedClientID)) << 2 | 2
     }

@@ -69,7 +69,11 @@ extension InboxMachine {
 
     /// Updates a queue's limits to those carried by a message.
     func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
-        let limits = sessions[index].pointee.kind == .group ? limits.forGroup : limits
+        var limits = limits
+        if sessions[index].pointee.kind == .group {
+            limits =
+                sessions[index].pointee.declaration?.applied(to: limits.forGroup) ?? limits.forGroup
+        }
         guard sessions[index].pointee.limits != limits else { return }
         if sessions[index].pointee.isSinkQueue { return }
         sessions[index].pointee.limits = limits
@@ -145,6 +149,7 @@ extension InboxMachine {
         let isLong = terms.mayOutgrowMessages && queue.reliableMessages >= capacity.messages
         let isLarge = terms.mayOutgrowBytes && queue.bytes + UInt64(size) > capacity.bytes
         guard isLong || isLarge, version >= .budgets,
+            sessions[index].pointee.declaration?.queueBytes ?? 0 == 0,
             sessions[index].pointee.hasConnectedSubscriber, !sessions[index].pointee.isSinkQueue
         else { return }
         if isLong { capacity.messages = UInt64(UInt32.max / 2) }

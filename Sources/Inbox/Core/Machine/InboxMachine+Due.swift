@@ -23,6 +23,7 @@ extension InboxMachine {
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
             if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
             if let stream = extras.stream { due = min(due, stream.due) }
+            due = min(due, extras.delayedDue, extras.declared?.removalTime ?? .max)
         }
         return min(due, sourcesExpireAt(index))
     }
@@ -67,6 +68,8 @@ extension InboxMachine {
         let session = sessions[index]
         removeExpiredEntries(index, output)
         removeExpiredKeys(index, output)
+        removeWithdrawnDeclaration(index, output)
+        publishDelayed(index, position, output)
         var changesMeta = false
         if let at = session.pointee.extras?.will?.dueAt, at != 0, at <= now {
             settleDueWill(index, position, output)

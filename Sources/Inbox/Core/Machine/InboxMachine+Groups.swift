@@ -17,8 +17,8 @@ import KV
 /// A member's name is opaque here. It identifies one incarnation of a session, so the leave of an
 /// earlier incarnation does not affect a later one.
 ///
-/// Leases exist only on the leader and are lost when leadership changes. A QoS 1 message may then
-/// be delivered to a second member, but a taken QoS 2 message never is.
+/// Leases exist only on the leader. The members tell a new leader which messages they hold. If that
+/// takes long, a QoS 1 message may go to a second member, but a taken QoS 2 message never does.
 extension InboxMachine {
     private func group(_ name: SessionName, _ output: MachineOutput) -> Int32? {
         let index = find(name)
@@ -29,21 +29,27 @@ extension InboxMachine {
         return index
     }
 
+    /// Creates the group unless it exists.
+    func openGroup(_ name: SessionName, _ position: ApplyPosition) -> Int32 {
+        var index = find(name)
+        if index < 0 { index = create(name, .residue) }
+        if sessions[index].pointee.kind == .residue {
+            setKind(index, .group)
+            sessions.setIncarnation(index, newIncarnation(index, position))
+        }
+        return index
+    }
+
     func groupJoin(
         _ command: GroupJoinCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
         guard command.group.clientID.first == 0, command.group.clientID.dropFirst().first != 0
         else { return output.result.append(status: .malformed) }
-        var index = find(command.group)
-        if index < 0 { index = create(command.group, .residue) }
-        if sessions[index].pointee.kind == .residue {
-            setKind(index, .group)
-            sessions.setIncarnation(index, newIncarnation(index, position))
-        }
+        let index = openGroup(command.group, position)
         let extras = extras(index)
         let session = sessions[index]
         if !extras.hasMember(command.member) {
-            guard extras.members.count < InboxLimits.groupMembersMax else {
+            guard extras.members.count < (command.isSole ? 1 : InboxLimits.groupMembersMax) else {
                 return output.result.append(status: .quotaExceeded)
             }
             extras.members.insert(command.member, at: extras.memberIndex(command.member))
@@ -52,7 +58,8 @@ extension InboxMachine {
             beginValue()
             put(output)
         }
-        session.pointee.limits = command.limits
+        session.pointee.limits =
+            session.pointee.declaration?.applied(to: command.limits) ?? command.limits
         putMeta(index, output)
         output.result.append(status: .ok)
         output.result.append(bigEndian: session.pointee.incarnation)
@@ -82,10 +89,23 @@ extension InboxMachine {
         removeTaken(index, by: member, output)
         let left = extras.members.count
         sessions[index].pointee.leases?.remove(member)
-        guard left == 0 else { return left }
-        if position.version >= .rollingUpgrades { renewSources(index, output) }
-        endGroup(index, output)
+        if left == 0 { lastMemberLeft(index, position, output) }
         return left
+    }
+
+    /// A declared group outlives its members, and may keep its messages.
+    func lastMemberLeft(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
+        guard let declaration = sessions[index].pointee.declaration else {
+            if position.version >= .rollingUpgrades { renewSources(index, output) }
+            return endGroup(index, output)
+        }
+        if !declaration.keepsWithoutMembers {
+            reportDropped(index, .groupEnded, removeQueue(index, output), output)
+        }
+        extras(index).hasConnectedMember = false
+        putCounters(index, output)
+        putMeta(index, output)
+        schedule(index)
     }
 
     /// Ends a group whose last member has left. The deduplication state for outbox messages is kept
@@ -192,6 +212,7 @@ extension InboxMachine {
                 fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0))
             let queue = sessions[index].pointee.queue
             if credit.tag != .none { leases.setTag(credit.tag, of: credit.member) }
+            leases.claim(credit.held.filter { queue?.index(of: $0) != nil }, for: credit.member)
             leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }
         } else {
             sessions[index].pointee.leases?.remove(address, token: credit.connectionToken)
@@ -205,7 +226,8 @@ extension InboxMachine {
         _ index: Int32, _ receiver: InsertReceiver, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
     ) {
-        guard let member = sessions[index].pointee.leases?.nextOnline() else {
+        let key = sessions[index].pointee.declaration?.tag(of: record) ?? .none
+        guard let member = sessions[index].pointee.leases?.nextOnline(for: key) else {
             return reportDropped(index, .qos0Offline, 1, output)
         }
         guard hasMailCapacity(for: member.address, output) else {
@@ -228,6 +250,20 @@ extension InboxMachine {
             writer.append(UInt8(0))
             writer.append(bytes32: record)
         }
+    }
+
+    /// During an owner resync, the members report what they hold from the former leader. A group
+    /// without keys prefers duplicates to a long wait for that.
+    private func mayLease(_ index: Int32) -> Bool {
+        guard let start = resyncStart else { return leaderTerm != nil }
+        return !sessions[index].pointee.hasKeys
+            && time.milliseconds > start.milliseconds + InboxLimits.claimWaitMilliseconds
+    }
+
+    package func ownerResyncChanged(isRunning: Bool, output: MachineOutput) {
+        resyncStart = isRunning && leaderTerm != nil ? time : nil
+        for index in groupRecords.sorted() where !isRunning && sessions[index].pointee.leases != nil
+        { dispatchGroup(index, output) }
     }
 
     /// Leases queued entries, oldest first, to members with free credit, and then reads their
@@ -267,9 +303,10 @@ extension InboxMachine {
         _ output: MachineOutput
     ) -> Bool {
         sessions[index].pointee.leases?.runs.advance(to: time)
-        guard leaderTerm != nil, let leases = sessions[index].pointee.leases, !leases.isReading,
+        guard mayLease(index), let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
+            !leases.waits(entry.sequence, at: extras(index).declared?.barriers ?? []),
             case .member(let best) = leases.candidate(for: entry, awaited: extras(index).members)
         else { return false }
         leases.lease(entry, to: best)
@@ -292,7 +329,7 @@ extension InboxMachine {
     }
 
     private func leaseNextPage(_ index: Int32, _ output: MachineOutput) {
-        guard leaderTerm != nil, let leases = sessions[index].pointee.leases,
+        guard mayLease(index), let leases = sessions[index].pointee.leases,
             let queue = sessions[index].pointee.queue, !leases.isReading, !leases.members.isEmpty
         else { return }
         leases.runs.advance(to: time)
@@ -308,10 +345,12 @@ extension InboxMachine {
             add(entry, of: index, to: &page)
             return true
         }
+        let barriers = extras(index).declared?.barriers ?? []
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
         scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
             if !entry.isRemoved, !leases.isLeased(entry.sequence) {
+                if leases.waits(entry.sequence, at: barriers) { break }
                 // A taken entry goes only to the member that took it. That member may not have the
                 // message yet.
                 var member: Int?
@@ -357,6 +396,11 @@ extension InboxMachine {
                 continue
             }
             let entry = queue.entries[at]
+            // It must not overtake an entry of its key whose row was not readable.
+            guard isWhole || !entry.member.isKey else {
+                leases.cancelLease(one.sequence)
+                continue
+            }
             GroupPushMessage.send(
                 name, incarnation: incarnation, to: member.address, token: member.token,
                 term: leaderTerm, output.sendBuffer

@@ -186,7 +186,13 @@ extension InboxMachine {
         }
         if let source = insertion.head.source { mark(index, source, output) }
         let queue = queue(index)
-        enqueue(index, queue, receiver, &insertion, output)
+        if sessions[index].pointee.kind == .group,
+            let declaration = sessions[index].pointee.declaration
+        {
+            enqueue(index, queue, receiver, under: declaration, &insertion, output)
+        } else {
+            enqueue(index, queue, receiver, &insertion, output)
+        }
         if insertion.isLeader, queue.becomesNearlyFull(sessions[index].pointee.limits, terms) {
             reportDropped(index, .queueNearlyFull, Int(queue.messages), output)
         }
@@ -235,6 +241,24 @@ extension InboxMachine {
         return stored
     }
 
+    /// Gives the entry of a declared group its key and its expiry.
+    @inline(never)
+    private func enqueue(
+        _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver,
+        under declaration: GroupDeclaration,
+        _ insertion: inout Insertion, _ output: MachineOutput
+    ) {
+        let own = insertion.expiresAt
+        insertion.expiresAt = declaration.expiry(own, storedAt: time)
+        withUnsafeBytes(of: declaration.tag(of: insertion.head.record).rawValue.bigEndian) {
+            var keyed = receiver
+            keyed.subscriptionIDs = $0
+            enqueue(index, queue, keyed, &insertion, output)
+        }
+        insertion.expiresAt = own
+    }
+
+    @inline(__always)
     private func enqueue(
         _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver,
         _ insertion: inout Insertion, _ output: MachineOutput

@@ -77,6 +77,14 @@ extension InboxMachine {
         case .streamHead, .streamSegment, .streamSlot, .streamMessage:
             if let next = loadStream(index, kind, &suffix, &row) { loading.skipsUntil = next }
         case .replay: extras(index).replays.append(StoredReplay(&row))
+        case .declaration: extras(index).declared = DeclaredGroup(&row)
+        case .delayed:
+            addDelayed(
+                .init(id: DelayedID(&suffix), byteCount: row.u32(), topicHash: row.u32()), to: index
+            )
+        case .will where DelayedShards.matches(sessions[index].pointee.bytes.clientID):
+            beginKey(index, .member)
+            loading.skipsUntil = key.array
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
         case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
         case .idempotency:

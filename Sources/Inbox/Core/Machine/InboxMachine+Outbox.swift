@@ -152,6 +152,9 @@ extension InboxMachine {
         return sequence
     }
 
+    /// The will rows of a record without a client hold delayed messages.
+    func hasWills(_ index: Int32) -> Bool { sessions[index].pointee.bytes.clientID.first != 0 }
+
     /// Sends an entry to the home worker for fan-out.
     private func emitOutbox(
         _ index: Int32, _ sequence: UInt64, will: WillCause?, _ record: UnsafeRawBufferPointer,
@@ -213,7 +216,8 @@ extension InboxMachine {
             guard let value, value.count >= head else { return }
             value.withUnsafeBytes {
                 emitOutbox(
-                    index, entry.sequence, will: entry.willNumber > 0 ? entry.cause : nil,
+                    index, entry.sequence,
+                    will: entry.willNumber > 0 && hasWills(index) ? entry.cause : nil,
                     UnsafeRawBufferPointer(rebasing: $0[head...]), output)
             }
         }
@@ -255,6 +259,8 @@ extension InboxMachine {
             if entry.willNumber > 0 {
                 beginKey(index, .will, entry.willNumber)
                 delete(output)
+            }
+            if entry.willNumber > 0, hasWills(index) {
                 let session = sessions[index]
                 workSummary.wills.add(
                     -1, tenant: session.pointee.tenant, bucket: session.pointee.bucket)
@@ -263,6 +269,7 @@ extension InboxMachine {
             if sequence + 1 == extras.outboxNext { putCounters(index, output) }
         }
         if !extras.hasWork { dropWork(index) }
+        if extras.delayed != nil { schedule(index) }
         pumpOutbox(index, output)
         if sessions[index].pointee.kind == .residue { putMetaOrRemove(index, output) }
     }

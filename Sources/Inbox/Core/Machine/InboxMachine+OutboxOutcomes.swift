@@ -64,7 +64,7 @@ extension InboxMachine {
     ) {
         if !workSummary.wills.isCounting {
             workSummary.wills.beginCounting()
-            for index in work {
+            for index in work where hasWills(index) {
                 let session = sessions[index]
                 let count = extras(index).outbox.count { $0.willNumber > 0 }
                 workSummary.wills.add(

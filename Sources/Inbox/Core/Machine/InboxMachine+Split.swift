@@ -29,7 +29,7 @@ extension InboxMachine {
         let entries = queueTotals.messages * UInt64(MemoryLayout<SessionQueue.Entry>.stride)
         return RangeSize(
             bytes: records + entries + UInt64(queueTotals.storedBytes) + bodies.byteCount
-                + streams.bytes,
+                + streams.bytes + UInt64(delayedBytes),
             keys: UInt64(sessions.count))
     }
 
@@ -49,6 +49,7 @@ extension InboxMachine {
             sessions.forEach(inBucket: bucket) {
                 weight += 1 + Int(sessions[$0].pointee.queue?.messages ?? 0)
                 weight += Int(sessions[$0].pointee.extras?.stream?.bytes ?? 0) >> 8
+                weight += sessions[$0].pointee.extras?.delayed?.count ?? 0
             }
             weights.append((bucket, weight))
             total += weight
@@ -161,6 +162,8 @@ extension InboxMachine {
         subscriptionTotal -= count
         right.subscriptionTotal += count
         countSubscriptions(index, -1)
+        let delayed = sessions[index].pointee.extras?.delayed?.cost ?? 0
+        countDelayed(-delayed, of: index)
         var session = sessions.remove(index)
         tenants.release(session.tenant)
         session.tenant = right.retainTenant(tenant)
@@ -169,6 +172,7 @@ extension InboxMachine {
         queue?.move(to: right.queueTotals, right.line(there))
         if let queue { moveBodies(of: queue, move, chargedTo: right.line(there)) }
         right.countSubscriptions(there, 1)
+        right.countDelayed(delayed, of: there)
         right.setKind(there, kind)
         right.setAttached(there, connection)
         if hasWork { right.addWork(there) }

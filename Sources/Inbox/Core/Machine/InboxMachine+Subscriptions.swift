@@ -106,15 +106,18 @@ extension InboxMachine {
         finishSubscriptions(index, result, output)
     }
 
-    /// Sets the filters of a stream's partition, which must have no intents. The home worker
-    /// changes the routes.
+    /// Sets the filters of a stream's partition or a declared group, which must have no intents.
+    /// The home worker changes the routes.
     func setFilters(
-        _ filters: [[UInt8]], of index: Int32, removesOthers: Bool, _ output: MachineOutput
+        _ filters: [[UInt8]], options: UInt8 = 1, of index: Int32, removesOthers: Bool,
+        _ output: MachineOutput
     ) {
         let first = sessions[index].pointee.nextNumber
-        for filter in filters where sessions[index].pointee.bytes.subscription(filter) == nil {
-            let subscription = StoredSubscription(filter: filter, options: 1)
-            putSubscription(index, subscription, isNew: true, output)
+        for filter in filters {
+            let subscription = StoredSubscription(filter: filter, options: options)
+            let old = sessions[index].pointee.bytes.subscription(filter)
+            guard old != subscription else { continue }
+            putSubscription(index, subscription, isNew: old == nil, output)
             _ = addIntent(index, isAddition: true, subscription, output)
         }
         for old in subscriptionPage(index, skip: 0, bytesMax: .max).subscriptions
@@ -235,7 +238,7 @@ extension InboxMachine {
         }
         let session = sessions[index]
         result.incarnation = session.pointee.incarnation
-        let isStored = session.pointee.kind == .stored
+        let isStored = session.pointee.hasQueue
         let last = Dictionary(
             command.intents.enumerated().map { ($0.element.filter, $0.offset) },
             uniquingKeysWith: { $1 })

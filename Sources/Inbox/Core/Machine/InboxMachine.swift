@@ -53,6 +53,7 @@ package final class InboxMachine: RangeMachine {
     var connections = Slab<SessionConnection>()
     var bodies = BodyTable()
     var streams = RangeStreams()
+    var delayedBytes = 0
     /// The range time: the latest timestamp seen so far.
     var time = WallTime.zero
     /// The cluster version of the item that is being applied.
@@ -68,6 +69,8 @@ package final class InboxMachine: RangeMachine {
 
     /// The current term while this replica is the leader, otherwise nil. Not replicated.
     var leaderTerm: UInt64?
+    /// Leader only: when its owner resync began, until that is complete.
+    var resyncStart: WallTime?
     var owners: OwnerTable
     /// The records that have pending outbox entries or intents, in no particular order.
     var work: [Int32] = []
@@ -158,6 +161,10 @@ package final class InboxMachine: RangeMachine {
         case .defineStream(let command): defineStream(command, position, output)
         case .purgeStream(let command): purgeStream(command, output)
         case .feed(let command): feed(command, position, output)
+        case .declareGroup(let group, let declaration):
+            declareGroup(group, declaration, position, output)
+        case .delay(let command): delay(command, position, output)
+        case .cancelDelayed(let shard, let ids): cancelDelayed(shard, ids, output)
         }
     }
 
@@ -195,6 +202,8 @@ package final class InboxMachine: RangeMachine {
             case .streamState(let partition): streamState(partition, ticket, output)
             case .streamRead(let read): readStream(read, ticket, output)
             case .streamTail(let tail): tailStream(tail, ticket, output)
+            case .declaration(let group): declaration(of: group, ticket, output)
+            case .delayed(let query): listDelayed(query, ticket, output)
             case .replays(let session): replays(of: session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
@@ -267,6 +276,9 @@ package final class InboxMachine: RangeMachine {
         // Serve the waiting records before this one requests its next page.
         pumpWaiting(output)
         if case .peek(let peek) = read.purpose { peek.complete(values, output) }
+        if case .delayed(let page, let ticket) = read.purpose {
+            output.respond(ticket) { page.respond(values, into: &$0) }
+        }
         let index = read.parts.session
         if case .stream(let scan) = read.purpose { completeScan(scan, of: index, values, output) }
         guard leaderTerm != nil, index >= 0 else { return }
@@ -275,7 +287,7 @@ package final class InboxMachine: RangeMachine {
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
-        case .peek, .stream: break
+        case .peek, .stream, .delayed: break
         }
     }
 
@@ -288,7 +300,7 @@ package final class InboxMachine: RangeMachine {
         owners.earlyPushes.sendAll(output.sendBuffer)
         if let position { owners.earlyPushes.ledTerm = position.term }
         if leaderTerm != nil { sessions.forEach { dropVolatileState(of: $0) } }
-        leaderTerm = position?.term
+        (leaderTerm, resyncStart) = (position?.term, nil)
         workSummary = WorkSummary()
         guard let position else { return }
         time = max(time, position.time)
@@ -335,6 +347,7 @@ struct PendingRead {
         case peek(PendingPeek)
         /// Rows of a stream's partition. This response is always sent too.
         case stream(StreamScan)
+        case delayed(DelayedPage, QueryTicket)
     }
 
     /// The parts of the record that requested the read. They hold the record's index for as long as

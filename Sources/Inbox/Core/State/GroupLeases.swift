@@ -13,6 +13,7 @@ final class GroupLeases {
     struct Member {
         /// The name under which the member joined.
         let name: [UInt8]
+        let nameHash: UInt64
         let address: WorkerAddress
         /// The token of the member's connection, unique within its worker.
         let token: UInt64
@@ -60,7 +61,7 @@ final class GroupLeases {
     private var withRoom = 0
     /// For each leased entry, the name of its holder and its size in bytes. Used only for lookups
     /// and never iterated.
-    private var holders: [UInt64: (name: [UInt8], byteCount: Int)] = [:]
+    private var holders: [UInt64: (name: [UInt8], byteCount: Int, tag: MemberTag)] = [:]
     /// Entries before this sequence number are leased, or are waiting for the member that has taken
     /// them.
     var nextUnleased: UInt64 = 0
@@ -84,6 +85,11 @@ final class GroupLeases {
     private var absent: Set<MemberTag>?
     /// Whether an entry was passed over because its member is not online.
     private var hasPassedAbsent = false
+    private var keys = GroupKeys()
+    /// The newest of the `DeclaredGroup.barriers` before which all entries are done.
+    private var passedBarrier: UInt64 = 0
+    /// The members that hold entries from an earlier leader. Never iterated.
+    private var claims: [UInt64: [UInt8]] = [:]
 
     init(isOrdered: Bool) { self.isOrdered = isOrdered }
 
@@ -92,9 +98,15 @@ final class GroupLeases {
 
     /// Returns the next online member in round-robin order, for a message that is not stored. Only
     /// the members with the most access take turns. Returns nil if no member is online.
-    func nextOnline() -> Member? {
+    func nextOnline(for key: MemberTag) -> Member? {
         guard !members.isEmpty else { return nil }
         let level = isRestricted ? members.lazy.map(\.level.rawValue).min() : nil
+        if key.isKey {
+            let isEligible = level.map { level in
+                { (at: Int) in self.members[at].level.rawValue == level }
+            }
+            return keys.member(for: key, among: members, isEligible).map { members[$0] }
+        }
         repeat {
             turn = (turn + 1) % members.count
         } while level != nil && members[turn].level.rawValue != level
@@ -123,7 +135,9 @@ final class GroupLeases {
 
     func lease(_ entry: SessionQueue.Entry, to member: Int) {
         let byteCount = Int(entry.byteCount)
-        holders[entry.sequence] = (members[member].name, byteCount)
+        holders[entry.sequence] = (members[member].name, byteCount, entry.member)
+        if entry.member.isKey { keys.hold(entry.member, at: members[member].name) }
+        if !claims.isEmpty { claims[entry.sequence] = nil }
         runs.recordLease(isSameMember: leaseTurn == member + 1, members: members.count)
         leaseTurn = member + 1
         change(member) {
@@ -135,6 +149,7 @@ final class GroupLeases {
     func end(_ sequence: UInt64) {
         guard let holder = holders.removeValue(forKey: sequence), let at = positions[holder.name]
         else { return }
+        if holder.tag.isKey { nextUnleased = min(nextUnleased, keys.release(holder.tag)) }
         change(at) { member in
             if let held = member.held.firstIndex(of: sequence) { member.held.remove(at: held) }
             member.heldBytes -= holder.byteCount
@@ -146,6 +161,7 @@ final class GroupLeases {
         if holders[sequence] != nil { runs.recordFinished() }
         end(sequence)
         if !discarded.isEmpty { discarded.remove(sequence) }
+        if !claims.isEmpty { claims[sequence] = nil }
         guard isRestricted else { return }
         for at in members.indices where members[at].refused.contains(sequence) {
             change(at) { $0.refused.remove(sequence) }
@@ -177,7 +193,8 @@ final class GroupLeases {
         positions[name] = members.count
         members.append(
             Member(
-                name: name, address: address, token: token, ownerEpoch: ownerEpoch, credit: credit,
+                name: name, nameHash: BucketHash.hash(name), address: address, token: token,
+                ownerEpoch: ownerEpoch, credit: credit,
                 fenced: fenced))
         if credit > 0 { withRoom += 1 }
         // Rescan from the start, because entries that this member has taken may have been skipped.
@@ -207,7 +224,9 @@ final class GroupLeases {
         if gone.room > 0 { withRoom -= 1 }
         nextUnleased = min(nextUnleased, gone.firstPassed)
         for sequence in gone.held {
-            holders[sequence] = nil
+            if let tag = holders.removeValue(forKey: sequence)?.tag, tag.isKey {
+                _ = keys.release(tag)
+            }
             nextUnleased = min(nextUnleased, sequence)
         }
     }
@@ -239,6 +258,29 @@ final class GroupLeases {
     func membersChanged() {
         absent = nil
         reviewAbsent()
+        reassignKeys()
+    }
+
+    private func reassignKeys() {
+        guard keys.isInUse else { return }
+        keys.membersChanged()
+        nextUnleased = 0
+        for at in members.indices { members[at].firstPassed = .max }
+    }
+
+    /// Has these entries leased to the member again, which knows that it has them.
+    func claim(_ sequences: [UInt64], for name: [UInt8]) {
+        for sequence in sequences where !isLeased(sequence) { claims[sequence] = name }
+    }
+
+    /// Whether an entry must wait for those of an earlier strategy.
+    func waits(_ sequence: UInt64, at barriers: [UInt64]) -> Bool {
+        guard let barrier = barriers.last(where: { $0 <= sequence }), barrier > passedBarrier else {
+            return false
+        }
+        guard holders.isEmpty, members.allSatisfy({ $0.firstPassed == .max }) else { return true }
+        passedBarrier = barrier
+        return false
     }
 
     /// Has the entries that wait for absent members examined again.
@@ -251,7 +293,13 @@ final class GroupLeases {
     func candidate(for entry: SessionQueue.Entry, awaited: @autoclosure () -> [[UInt8]]?)
         -> Candidate
     {
+        if !claims.isEmpty, let name = claims[entry.sequence], let at = positions[name] {
+            return .member(at)
+        }
         guard entry.member != .none, withRoom > 0 else { return candidate(for: entry.sequence) }
+        if entry.member.isKey {
+            return member(forKeyOf: entry).map { candidate($0, for: entry) } ?? .skip
+        }
         guard let at = members.firstIndex(where: { $0.tag == entry.member }) else {
             guard let names = awaited(), isAbsent(entry.member, among: names) else {
                 return candidate(for: entry.sequence)
@@ -260,6 +308,18 @@ final class GroupLeases {
             return .skip
         }
         guard mayRead(entry, at) else { return candidate(for: entry.sequence) }
+        return candidate(at, for: entry)
+    }
+
+    /// Nil if all members have refused the entry.
+    private func member(forKeyOf entry: SessionQueue.Entry) -> Int? {
+        guard isRestricted else { return keys.member(for: entry.member, among: members, nil) }
+        return keys.member(for: entry.member, among: members) { self.mayRead(entry, $0) }
+            ?? members.firstIndex { !$0.refused.contains(entry.sequence) }
+    }
+
+    private func candidate(_ at: Int, for entry: SessionQueue.Entry) -> Candidate {
+        guard keys.admits(entry, to: members[at].name) else { return .skip }
         if members[at].room > 0, entry.sequence < members[at].firstPassed { return .member(at) }
         members[at].firstPassed = min(members[at].firstPassed, entry.sequence)
         return .skip
@@ -282,14 +342,17 @@ final class GroupLeases {
     /// Offers the members that have room again the entries that were passed over, in order.
     /// `offer` returns false if it can take no more.
     func catchUp(in queue: SessionQueue, offer: (SessionQueue.Entry, _ member: Int) -> Bool) {
-        guard isOrdered else { return }
+        guard isOrdered || keys.isInUse else { return }
         for at in members.indices where members[at].firstPassed != .max && members[at].room > 0 {
             let rest = queue.entries[queue.firstIndex(atOrAfter: members[at].firstPassed)...]
             members[at].firstPassed = .max
             for entry in rest {
                 guard entry.sequence < nextUnleased else { break }
-                guard entry.member == members[at].tag, !entry.isRemoved, !entry.isReleased,
-                    !isLeased(entry.sequence), mayRead(entry, at)
+                guard !entry.isRemoved, !entry.isReleased, entry.member != .none,
+                    entry.member.isKey
+                        ? member(forKeyOf: entry) == at
+                        : entry.member == members[at].tag && mayRead(entry, at),
+                    !isLeased(entry.sequence), keys.admits(entry, to: members[at].name)
                 else { continue }
                 if members[at].room > 0, offer(entry, at) { continue }
                 members[at].firstPassed = entry.sequence
@@ -367,6 +430,7 @@ final class GroupLeases {
 
     private func accessChanged() {
         isRestricted = members.contains { $0.level != .full }
+        reassignKeys()
         nextUnleased = 0
     }
 

@@ -50,6 +50,10 @@ package enum InboxKeys {
         case streamMessage = 16
         /// Suffix: filter.
         case replay = 17
+        /// A `DeclaredGroup`.
+        case declaration = 18
+        /// Suffix: due at u64, number u64. The will row with that number has the message.
+        case delayed = 19
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.

@@ -114,6 +114,9 @@ final class SessionExtras {
     var idempotency: [IdempotencyMark] = []
     /// Set if the record is the partition of a stream.
     var stream: StreamLog?
+    var declared: DeclaredGroup?
+    /// Set while the record is a shard with delayed messages.
+    var delayed: DelayedIndex?
     /// In no particular order.
     var replays: [StoredReplay] = []
 
@@ -135,7 +138,12 @@ final class SessionExtras {
     var isEmpty: Bool {
         will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && members.isEmpty
             && idempotency.isEmpty && taken.isEmpty && discarded == nil && stream == nil
-            && replays.isEmpty
+            && replays.isEmpty && declared == nil && delayed == nil
+    }
+
+    /// When the next delayed message enters the outbox, unless that is full.
+    var delayedDue: UInt64 {
+        outbox.count < DelayedShards.outboxMax ? delayed?.first?.id.dueAt ?? .max : .max
     }
 
     /// Returns the index of a name in `members`, or the index at which to insert it.

@@ -77,6 +77,7 @@ package struct StoredReplay: Equatable, Sendable {
 
 /// Changes a `StoredReplay`. Its result is a `FeedResult`.
 package struct FeedCommand: Equatable, Sendable {
+    /// What happens to the replay.
     package enum Action: Equatable, Sendable {
         /// Stores the replay. One with the same filter and stream keeps its cursor.
         case open

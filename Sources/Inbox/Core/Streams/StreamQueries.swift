@@ -44,8 +44,8 @@ package struct StreamRead: Hashable, Sendable {
     }
 }
 
-/// The messages that a `StreamRead` has found, in the order of reading. A page may be empty although
-/// more follows.
+/// The messages that a `StreamRead` has found, in the order of reading. A page may be empty
+/// although more follows.
 ///
 /// ```
 ///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8
@@ -73,7 +73,7 @@ package struct StreamPage: Sendable {
     }
 }
 
-/// A query that waits until a partition has a message at `offset`. Its response is `StreamNews`.
+/// A query that waits until a partition has a message at `offset`. Its response is `StreamUpdate`.
 package struct StreamTail: Equatable, Sendable {
     let partition: SessionName
     let offset: UInt64
@@ -102,14 +102,14 @@ package struct StreamTail: Equatable, Sendable {
 }
 
 /// What a partition has appended from the offset of a `StreamTail` on.
-package struct StreamNews: Sendable {
+package struct StreamUpdate: Sendable {
     package let end: UInt64
     /// The tags of those messages, or nil if they are no longer known.
     package let tags: [UInt32]?
 
-    package static func decode(_ bytes: [UInt8]) -> StreamNews? {
+    package static func decode(_ bytes: [UInt8]) -> StreamUpdate? {
         InboxResult.decode(bytes) {
-            StreamNews(end: $0.u64(), tags: $0.flag() ? $0.list16 { $0.u32() } : nil)
+            StreamUpdate(end: $0.u64(), tags: $0.flag() ? $0.list16 { $0.u32() } : nil)
         }
     }
 }

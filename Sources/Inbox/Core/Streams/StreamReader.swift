@@ -18,6 +18,7 @@ package struct StreamReader {
         case refused
     }
 
+    /// One message of a page.
     package struct Item {
         package let partition: Int
         package let offset: UInt64

@@ -10,7 +10,8 @@ package enum StreamStart: Equatable, Sendable {
     case after([Int: UInt64])
 
     package static let forms =
-        "earliest, latest, since=15m, since=2026-12-27T09:30:00Z, last=1 to last=\(StreamLimits.lastMax), or after=0-4711"
+        "earliest, latest, since=15m, since=2026-12-27T09:30:00Z, last=1 to "
+        + "last=\(StreamLimits.lastMax), or after=0-4711"
 
     /// `time` converts the value of `since`.
     package init?(_ text: String, time: (String) -> WallTime?) {

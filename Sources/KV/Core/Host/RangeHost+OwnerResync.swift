@@ -39,7 +39,8 @@ extension RangeHost {
             : resync.isDone(in: nodeRegistry, knownAt: nodeRegistryKnownAt)
         if isDone {
             replica.ownerResync = nil
-            return
+            replica.machine.ownerResyncChanged(isRunning: false, output: output)
+            return processOutput(replica)
         }
         guard replica.ownerResync?.takeDueRequest(at: now) == true else { return }
         let request = OwnerResyncRequest(

@@ -256,6 +256,7 @@ extension RangeHost {
             proposeClockSync(of: replica, to: nodeRegistry.alive)
         }
         replica.machine.leadershipChanged(update.isHere ? replica.position : nil, output: output)
+        replica.machine.ownerResyncChanged(isRunning: replica.ownerResync != nil, output: output)
         processOutput(replica)
     }
 

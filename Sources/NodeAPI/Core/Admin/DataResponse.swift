@@ -95,6 +95,11 @@ package struct AdminQueuedMessage: Equatable, Sendable {
     package var message: AdminMessage
     /// The size of the whole payload.
     package var payloadBytes: Int
+
+    package init(message: AdminMessage, payloadBytes: Int) {
+        self.message = message
+        self.payloadBytes = payloadBytes
+    }
 }
 
 extension AdminQueuedMessage {

@@ -3,9 +3,9 @@ import Inbox
 import KV
 import Policy
 
-/// A request about one queue of a sink or source, or one partition of a stream.
-/// The worker only passes it on to the queue's
-/// range; the sink's own thread decides. Sent from `ClusterVersion.isolation`.
+/// A request about an inbox record without a client: the queue of a sink or source, the partition
+/// of a stream, a declared group, or delayed messages. The worker only passes it on to the record's
+/// range; the caller's own thread decides. Sent from `ClusterVersion.isolation`.
 ///
 /// ```
 ///   tenant s16 | queue ID s16 | kind u8 | fields
@@ -35,7 +35,7 @@ package struct ConnectorRequest: Equatable, Sendable {
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget
     }
 
-    /// Its client ID is a `SinkQueueID`.
+    /// Its client ID begins with a zero byte.
     package let queue: AdminSessionName
     package let action: Action
 
@@ -76,7 +76,7 @@ package struct ConnectorRequest: Equatable, Sendable {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         queue = AdminSessionName(
             tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-        guard SinkQueueID.matches(queue.clientID),
+        guard queue.clientID.first == 0,
             let kind = Kind(rawValue: try reader.readUInt8(bytes))
         else { throw ByteShortage() }
         switch kind {

@@ -67,6 +67,8 @@ public struct Principal: Hashable, Sendable {
     public var isSuperuser: Bool
     /// Extra values that the authenticator passes on, for example to the authorizer.
     public var attributes: [String: String]
+    /// What the login adds to CONNACK. Not compared by `==`.
+    public var connack: ConnackAdditions?
     /// Nil if no built-in authenticator identified the client. Not compared by `==`.
     package var login: Login?
 
@@ -99,6 +101,7 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     /// The option that the log names as the cause, if it is not the usual one for `reasonCode`.
     /// Empty if no option is the cause.
     package var option: String?
+    package private(set) var serverReference: String?
 
     public init(reasonCode: UInt8, text: String) {
         self.reasonCode = reasonCode
@@ -108,6 +111,13 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     package func naming(option: String) -> Self {
         var refusal = self
         refusal.option = option
+        return refusal
+    }
+
+    /// Sends an MQTT 5 client to another server. An MQTT 3.x client is refused.
+    public static func redirect(to server: String, isPermanent: Bool = false) -> Self {
+        var refusal = Self(reasonCode: isPermanent ? 0x9D : 0x9C, text: "redirected by the login")
+        refusal.serverReference = ConnackAdditions.allows([server]) ? server : ""
         return refusal
     }
 

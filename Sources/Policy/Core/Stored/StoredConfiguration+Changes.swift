@@ -85,7 +85,7 @@ extension StoredConfiguration {
         // Clients cause flapping bans, and must not be able to cause a scan of all connections.
         case .ban:
             change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
-        case .apiKey, .connector, .stream: false
+        case .apiKey, .connector, .stream, .group: false
         }
     }
 
@@ -98,7 +98,7 @@ extension StoredConfiguration {
             Self.update(
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
-        case .tenant, .user, .rules, .connector, .stream: break
+        case .tenant, .user, .rules, .connector, .stream, .group: break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
     }

@@ -1,6 +1,6 @@
 import Base
 
-/// All tenants, users, rules, bans, API keys, sinks, sources and streams, at one revision.
+/// All tenants, users, rules, bans, API keys, connectors, streams and groups, at one revision.
 ///
 /// A value whose copies are cheap, so any thread may keep and read one. A lookup is a binary
 /// search. Bounded by `StoredLimits`.
@@ -84,6 +84,15 @@ package struct StoredConfiguration: Sendable {
     /// All sinks and sources, including tombstones.
     package var connectors: [Versioned<StoredConnector>] {
         page(of: StoredConnector.self, in: .all, limit: .max).items
+    }
+
+    package func group(_ name: String, in tenant: TenantName) -> Versioned<StoredGroup>? {
+        record(.group(name, in: tenant))
+    }
+
+    /// Includes tombstones.
+    package func groups(in scope: Scope = .all) -> [Versioned<StoredGroup>] {
+        page(of: StoredGroup.self, in: scope, limit: .max).items
     }
 
     package func stream(_ name: String, in tenant: TenantName) -> Versioned<StoredStream>? {

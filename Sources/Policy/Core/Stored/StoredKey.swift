@@ -9,6 +9,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case apiKey
     case connector
     case stream
+    case group
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }
@@ -63,6 +64,10 @@ package struct StoredKey: Hashable, Sendable {
 
     package static func connector(_ role: StoredConnector.Role, _ name: String) -> StoredKey {
         StoredKey(kind: .connector, tenant: nil, name: Array("\(role.rawValue)/\(name)".utf8))
+    }
+
+    package static func group(_ name: String, in tenant: TenantName) -> StoredKey {
+        StoredKey(kind: .group, tenant: tenant, name: Array(name.utf8))
     }
 
     package static func stream(_ name: String, in tenant: TenantName) -> StoredKey {

@@ -35,6 +35,7 @@ package enum StoredLimits {
         case .ban: 100_000
         case .apiKey: 1_000
         case .stream: StoredStream.clusterPartitionsMax
+        case .group: StoredGroup.clusterMax
         case .connector: version >= .budgets ? 4_096 : connectorsByDefault
         }
     }

@@ -117,7 +117,7 @@ extension StoredKind {
     /// kept parsed and indexed, and bans and keys have an index each.
     fileprivate func memoryBytes(count: Int, bytes: Int) -> Int {
         switch self {
-        case .tenant, .user, .connector, .stream: 64 * count + bytes
+        case .tenant, .user, .connector, .stream, .group: 64 * count + bytes
         case .ban, .apiKey: 2 * (64 * count + bytes)
         case .rules: 16 * bytes
         }

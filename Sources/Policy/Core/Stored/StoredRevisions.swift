@@ -17,9 +17,10 @@ package struct StoredRevisions: Equatable, Sendable {
         set { byKind[kind.index] = newValue }
     }
 
-    /// The kinds that earlier cluster versions lack are left out until a record of theirs is stored.
+    /// The kinds that earlier cluster versions lack are left out until a record of theirs is
+    /// stored.
     var bytes: [UInt8] {
-        let kinds = byKind.dropLast(self[.stream] != 0 ? 0 : self[.connector] != 0 ? 1 : 2)
+        let kinds = byKind[...max(byKind.lastIndex { $0 != 0 } ?? 0, StoredKind.apiKey.index)]
         return ([last, restriction] + kinds).flatMap(\.bigEndianBytes)
     }
 

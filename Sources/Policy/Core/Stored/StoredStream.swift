@@ -18,7 +18,8 @@ package struct StoredStream: StoredRecord {
 
     package let tenant: TenantName
     package let name: String
-    /// A random number that distinguishes the partitions from those of earlier streams of this name.
+    /// A random number that distinguishes the partitions from those of earlier streams of this
+    /// name.
     package var number: UInt64
     package var topics: [String]
     /// The topic level that is the key, or nil for the whole topic.

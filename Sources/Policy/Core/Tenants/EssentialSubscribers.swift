@@ -30,7 +30,10 @@ package struct EssentialSubscribers: Equatable, Sendable {
     }
 
     package var isEmpty: Bool { count == 0 }
-    package var text: String { String(decoding: list, as: UTF8.self) }
+    package var text: String {
+        get { String(decoding: list, as: UTF8.self) }
+        set { self = Self(newValue) ?? Self() }
+    }
     private var list: [UInt8] { (0..<Int(count)).map { bytes[$0] } }
 
     package static func == (left: Self, right: Self) -> Bool { left.list == right.list }

@@ -22,7 +22,10 @@ package struct GroupNames: Equatable, Sendable {
         count = UInt8(list.count)
     }
 
-    package var text: String { String(decoding: list, as: UTF8.self) }
+    package var text: String {
+        get { String(decoding: list, as: UTF8.self) }
+        set { self = Self(newValue) ?? Self() }
+    }
     private var list: [UInt8] { (0..<Int(count)).map { bytes[$0] } }
 
     package static func == (left: Self, right: Self) -> Bool { left.list == right.list }

@@ -50,12 +50,15 @@ package struct SettingRow: Sendable {
         case optionalFlag(WritableKeyPath<TenantSettings, Bool?> & Sendable)
         case optionalNumber(WritableKeyPath<TenantSettings, Int?> & Sendable, ClosedRange<Int>)
         case policy(WritableKeyPath<TenantSettings, SlowConsumerPolicy> & Sendable)
-        case groups(WritableKeyPath<TenantSettings, GroupNames> & Sendable)
-        case subscribers(WritableKeyPath<TenantSettings, EssentialSubscribers> & Sendable)
+        /// The function returns the stored form of a text, or nil if it is not valid.
+        case text(
+            WritableKeyPath<TenantSettings, String> & Sendable, valid: String,
+            @Sendable (String) -> String?)
     }
 
     /// The stored form of `auto`.
     private static let auto = -1
+    private static let textBytesMax = 8_192
 
     /// The ID under which the value is stored. IDs are never reused.
     package let number: UInt16
@@ -85,8 +88,7 @@ package struct SettingRow: Sendable {
             .number(settings[keyPath: path].map { $0 ? 1 : 0 } ?? Self.auto)
         case .optionalNumber(let path, _): .number(settings[keyPath: path] ?? Self.auto)
         case .policy(let path): .number(Int(settings[keyPath: path].rawValue))
-        case .groups(let path): .text(settings[keyPath: path].text)
-        case .subscribers(let path): .text(settings[keyPath: path].text)
+        case .text(let path, _, _): .text(settings[keyPath: path])
         }
     }
 
@@ -102,11 +104,8 @@ package struct SettingRow: Sendable {
             settings[keyPath: path] = value == Self.auto ? nil : value
         case (.policy(let path), .number(let value)):
             settings[keyPath: path] = SlowConsumerPolicy(rawValue: UInt8(value)) ?? .dropNewest
-        case (.groups(let path), .text(let text)):
-            settings[keyPath: path] = GroupNames(text) ?? GroupNames()
-        case (.subscribers(let path), .text(let text)):
-            settings[keyPath: path] = EssentialSubscribers(text) ?? EssentialSubscribers()
-        case (.groups, .number), (.subscribers, .number), (_, .text): break
+        case (.text(let path, _, _), .text(let text)): settings[keyPath: path] = text
+        case (.text, .number), (_, .text): break
         }
     }
 
@@ -119,9 +118,9 @@ package struct SettingRow: Sendable {
         case (.optionalNumber(_, let range), .number(let value)):
             range.contains(value) || value == Self.auto
         case (.policy, .number(let value)): (0..<SlowConsumerPolicy.allCases.count).contains(value)
-        case (.groups, .text(let text)): GroupNames(text)?.text == text
-        case (.subscribers, .text(let text)): EssentialSubscribers(text)?.text == text
-        case (.groups, .number), (.subscribers, .number), (_, .text): false
+        case (.text(_, _, let stored), .text(let text)):
+            text.utf8.count <= Self.textBytesMax && stored(text) == text
+        case (.text, .number), (_, .text): false
         }
     }
 
@@ -160,11 +159,7 @@ package struct SettingRow: Sendable {
             return unlimited == nil ? span : span + ", or unlimited"
         case .policy:
             return SlowConsumerPolicy.allCases.map(\.name).joined(separator: ", ")
-        case .groups:
-            return "comma-separated names (at most \(GroupNames.bytesMax) bytes), or * for all"
-        case .subscribers:
-            return "comma-separated client:ID, user:NAME or group:NAME (at most "
-                + "\(EssentialSubscribers.bytesMax) bytes); a final * matches any ending"
+        case .text(_, let valid, _): return valid
         }
     }
 
@@ -187,8 +182,7 @@ package struct SettingRow: Sendable {
             text == "auto" ? .number(Self.auto) : number(in: text).map { .number(max($0, 0)) }
         case .policy:
             SlowConsumerPolicy.allCases.first { $0.name == text }.map { .number(Int($0.rawValue)) }
-        case .groups: GroupNames(text).map { .text($0.text) }
-        case .subscribers: EssentialSubscribers(text).map { .text($0.text) }
+        case .text(_, _, let stored): stored(text).map { .text($0) }
         }
     }
 

@@ -16,7 +16,12 @@ let apusSettingRows: [SettingRow] = [
         "With `isolate`: how long in five minutes a subscriber may keep messages from other "
             + "subscribers. Beyond that it loses messages instead."),
     SettingRow(
-        153, "EssentialSubscribers", .subscribers(\.essentialSubscribers),
+        153, "EssentialSubscribers",
+        .text(
+            \.essentialSubscribers.text,
+            valid: "comma-separated client:ID, user:NAME or group:NAME (at most "
+                + "\(EssentialSubscribers.bytesMax) bytes); a final * matches any ending"
+        ) { EssentialSubscribers($0)?.text },
         .none, .nextPacket,
         "With `isolate`: the clients, users and shared groups that must not lose a message. Their "
             + "publishers wait or are refused."),
@@ -176,7 +181,11 @@ let apusSettingRows: [SettingRow] = [
         "Maximum sum of `keep.bytes` of the tenant's streams. The API refuses more with status 429."
     ),
     SettingRow(
-        130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
+        130, "ClusterWideSharedGroups",
+        .text(
+            \.clusterWideGroups.text,
+            valid: "comma-separated names (at most \(GroupNames.bytesMax) bytes), or * for all"
+        ) { GroupNames($0)?.text },
         .none, .nextPacket,
         "$share groups whose messages are spread evenly over the members on all nodes. Other "
             + "groups prefer members on the publisher's node."),

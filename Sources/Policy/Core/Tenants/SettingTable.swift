@@ -6,7 +6,8 @@ import Base
 /// `TenantSettings` holds the values and their defaults. A test checks that each of its fields has
 /// exactly one row.
 package enum SettingTable {
-    package static let rows: [SettingRow] = bifroMQSettingRows + apusSettingRows
+    package static let rows: [SettingRow] =
+        bifroMQSettingRows + apusSettingRows + backendSettingRows
 
     static let indexByName: [String: Int] = Dictionary(
         uniqueKeysWithValues: rows.enumerated().map { ($1.name.lowercased(), $0) })

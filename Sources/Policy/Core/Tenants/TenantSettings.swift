@@ -141,6 +141,13 @@ package struct TenantSettings: Equatable, Sendable {
     package var flappingWindowSeconds = 60
     package var flappingBanSeconds = 300
 
+    // Features for backends. Copying the texts updates a reference count only if they are set.
+    package var stamps: PropertyStamps = []
+    package var extendedTopics = false
+    package var namesQueues = false
+    package var responseInformation = ""
+    package var autoSubscribe = ""
+
     // Declared last because they are large and rarely read.
     package var essentialSubscribers = EssentialSubscribers()
     package var clusterWideGroups = GroupNames()
@@ -172,6 +179,11 @@ package struct TenantSettings: Equatable, Sendable {
 }
 
 extension TenantSettings {
+    var queuePrefix: String {
+        get { namesQueues ? "named" : "shared" }
+        set { namesQueues = newValue == "named" }
+    }
+
     /// The longest session expiry that an MQTT 5 client gets; `UInt32.max` never expires.
     package var mqtt5SessionSecondsMax: UInt32 { UInt32(clamping: sessionExpirySecondsMax ?? .max) }
 

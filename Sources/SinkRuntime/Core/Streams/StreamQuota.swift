@@ -2,13 +2,18 @@ import Policy
 
 /// What the definitions of streams may reserve. A stream counts with its `keep.bytes` from its
 /// creation on, so that it never has to refuse a message later.
-struct StreamQuota {
+package struct StreamQuota {
     let clusterBytes: Int
     /// 0 for no limit.
     let tenantBytes: Int
 
+    package init(clusterBytes: Int, tenantBytes: Int) {
+        self.clusterBytes = clusterBytes
+        self.tenantBytes = tenantBytes
+    }
+
     /// Throws unless `new` may replace `old` beside the other records of `all`.
-    func check(_ new: StoredStream, replacing old: StoredStream?, among all: [StoredStream])
+    package func check(_ new: StoredStream, replacing old: StoredStream?, among all: [StoredStream])
         throws(SinkError)
     {
         if let old { try Self.checkFixedFields(new, old) }

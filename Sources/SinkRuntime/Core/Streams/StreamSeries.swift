@@ -1,5 +1,6 @@
 /// Aggregates numbers by steps of time, which begin at multiples of the step. At most `stepsMax`.
 package struct StreamSeries: Sendable {
+    /// The aggregate of one step.
     package struct Point: Sendable {
         /// The start of the step, in milliseconds.
         package let time: UInt64

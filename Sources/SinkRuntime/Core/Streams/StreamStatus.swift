@@ -4,10 +4,12 @@ import Policy
 
 /// A stream's definition, and what its partitions hold.
 package struct StreamStatus: Sendable {
+    /// Whether all partitions respond, and have the definition.
     package enum State: String, Sendable {
         case ready, changing, unavailable, deleting
     }
 
+    /// The offsets and the size of one partition.
     package struct Partition: Sendable {
         package let number: Int
         package let first, end, messages, bytes: UInt64

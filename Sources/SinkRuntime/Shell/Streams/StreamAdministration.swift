@@ -8,7 +8,7 @@ import Policy
 /// What an operator does with streams, on any node.
 ///
 /// Each value serves one request, on a thread of its own. If it fails after it has stored a
-/// definition, a `StreamSupervisor` completes the change.
+/// definition, a `DefinitionSupervisor` completes the change.
 package struct StreamAdministration {
     let channel: NodeChannel
     private let deadline = EventLoop.clock + SinkLimits.operationTime
@@ -108,7 +108,8 @@ package struct StreamAdministration {
                 throw SinkError(
                     .unknown,
                     "the change of \(record.subject) is stored, but not yet in force on every "
-                        + "partition; see `apus ctl cluster status`, and repeat the request to wait for it"
+                        + "partition; see `apus ctl cluster status`, and repeat the "
+                        + "request to wait for it"
                 )
             }
             ThreadPause.wait(for: .milliseconds(10))

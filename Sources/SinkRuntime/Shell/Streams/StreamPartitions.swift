@@ -48,10 +48,7 @@ struct StreamPartitions {
             }
         }
         guard results.allSatisfy({ $0?.bytes != nil }) else { return false }
-        // If another node is faster, the caller must see that too.
-        return
-            (try? channel.change([.delete(record.key, if: .revision(revision))])
-            ?? channel.change([])) != nil
+        return channel.remove(record.key, revision: revision)
     }
 
     func ends() throws(SinkError) -> [UInt64] {
@@ -86,7 +83,8 @@ struct StreamPartitions {
             guard EventLoop.clock < deadline else {
                 throw SinkError(
                     .unavailable,
-                    "the start was not found in time; name one key in the filter, or use order=newest"
+                    "the start was not found in time; name one key in the filter, or "
+                        + "use order=newest"
                 )
             }
             reader.receive(try read(next)) { _ in .skipped }

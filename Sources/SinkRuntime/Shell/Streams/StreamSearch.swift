@@ -10,6 +10,7 @@ import Sinks
 ///
 /// It holds one page of each partition, and stops after `timeMax`. `cursor` continues it.
 package struct StreamSearch {
+    /// The parameters of an HTTP request.
     package struct Query: Sendable {
         /// Empty for all topics.
         package var filter: [UInt8] = []
@@ -23,6 +24,7 @@ package struct StreamSearch {
         package init() {}
     }
 
+    /// A message with its position.
     package struct Found: Sendable {
         package let position: String
         package let message: SinkMessage

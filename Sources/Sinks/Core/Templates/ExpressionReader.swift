@@ -73,7 +73,10 @@ struct ExpressionReader {
             return .userProperty(name)
         }
         var path: [MessageField.Step] = []
-        while name == "payload" || name == "item", let step = try step() { path.append(step) }
+        while ["payload", "item", "sparkplug"].contains(name), let step = try step() {
+            path.append(step)
+        }
+        if name == "sparkplug" { return .sparkplug(path) }
         if name == "item" || name == "index" {
             guard allowsItems else {
                 throw DefinitionError("uses \(name)", "add forEach, or use a field of the message")

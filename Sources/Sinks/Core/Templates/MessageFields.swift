@@ -2,7 +2,7 @@ import Base
 import MQTT
 
 /// A part of a message that a template or a condition can name.
-enum MessageField: Equatable, Sendable {
+enum MessageField: Hashable, Sendable {
     /// One step into a JSON document.
     enum Step: Hashable {
         case member([UInt8])
@@ -17,6 +17,8 @@ enum MessageField: Equatable, Sendable {
     case levels(from: Int)
     case userProperty([UInt8])
     case json([Step])
+    /// A part of the payload, decoded by `SparkplugPayload`.
+    case sparkplug([Step])
     /// A part of the current element of `forEach`, and its position from 0.
     case item([Step])
     case index
@@ -39,12 +41,16 @@ package struct MessageFields {
     let message: SinkMessage
     /// Whether the result has something of the payload, or a value that stands in for it.
     var hasContent = false
-    private var lacksDocument = false
-    private var found: [[MessageField.Step]: FieldValue?] = [:]
+    /// The format that a field needs and the payload does not have.
+    private var missingFormat: String?
+    private var found: [MessageField: FieldValue?] = [:]
     private var item: (value: FieldValue, index: Int)?
     private var budgetLeft = Self.budget
     /// Nil if the payload is not JSON.
     private(set) lazy var document = FieldValue(json: message.payload[...])
+    private lazy var sparkplug = SparkplugPayload.json(message.payload).flatMap {
+        FieldValue(json: ArraySlice($0.utf8))
+    }
 
     package init(_ message: SinkMessage) { self.message = message }
 
@@ -59,7 +65,7 @@ package struct MessageFields {
         if budgetLeft < 0 {
             return "the message is too large for the template's functions and rows"
         }
-        return lacksDocument ? "the payload is not JSON" : nil
+        return missingFormat.map { "the payload is not " + $0 }
     }
 
     /// Call it after rendering. A result that has only nulls for a broken payload would hide its
@@ -94,7 +100,8 @@ package struct MessageFields {
 
     /// Nil if the message has no such field.
     mutating func value(of field: MessageField) -> FieldValue? {
-        if case .json(let path) = field { return member(path) }
+        if case .json = field { return member(field, of: document, "JSON") }
+        if case .sparkplug = field { return member(field, of: sparkplug, "Sparkplug B") }
         if case .payload = field { hasContent = true }
         if case .payloadBase64 = field { hasContent = true }
         let value = lookUp(field)
@@ -102,11 +109,13 @@ package struct MessageFields {
     }
 
     /// A search reads the whole payload, so all rows share its result.
-    private mutating func member(_ path: [MessageField.Step]) -> FieldValue? {
-        lacksDocument = document == nil
-        guard item != nil else { return lookUp(.json(path)) }
-        let value = found[path] ?? lookUp(.json(path))
-        found[path] = .some(value)
+    private mutating func member(_ field: MessageField, of root: FieldValue?, _ format: String)
+        -> FieldValue?
+    {
+        missingFormat = root == nil ? format : nil
+        guard item != nil else { return lookUp(field) }
+        let value = found[field] ?? lookUp(field)
+        found[field] = .some(value)
         return spend(value?.bytes.count ?? 0) ? value : nil
     }
 
@@ -130,6 +139,7 @@ package struct MessageFields {
         case .levels(let index): Self.text(levels(from: index))
         case .userProperty(let name): Self.text(message.property(.userProperty, named: name))
         case .json(let path): path.reduce(document, Self.follow)
+        case .sparkplug(let path): path.reduce(sparkplug, Self.follow)
         case .item(let path): path.reduce(item?.value, Self.follow)
         case .index: Self.number(UInt64(item?.index ?? 0))
         }

@@ -16,7 +16,8 @@ struct RowList: Sendable {
         guard let list = expression.value(&fields)?.parsed,
             list.kind == .array || list.kind == .null
         else {
-            throw TemplateError("forEach finds no array in the message")
+            throw TemplateError(
+                "forEach finds no array in the message" + (fields.obstacle.map { ": " + $0 } ?? ""))
         }
         guard list.childCount <= MessageFields.itemsMax else {
             throw TemplateError("forEach finds more than \(MessageFields.itemsMax) elements")

@@ -1,5 +1,6 @@
 import Base
 import NodeAPI
+import Policy
 
 /// One run of a cluster through long outages, derived from a seed.
 ///
@@ -26,7 +27,9 @@ package final class OutageRun {
     private let expiry: ExpiryWorkload
     private let sink: SinkWorkload
     private let streams: StreamWorkload
-    /// When `expiry`, `sink` and `streams` act next. They do not need every step.
+    private let keyed: KeyedGroupWorkload
+    private let delayed: DelayedWorkload
+    /// When the workloads that do not need every step act next.
     private var pacedDue = Instant.zero
     private var random: SeededRandom
     private var journal = Journal()
@@ -48,6 +51,11 @@ package final class OutageRun {
         options.lateMailPercent = 10
         options.lateResponsePercent = 20
         options.layerBytesMax = 16_384
+        var defaults = TenantOverrides()
+        try? defaults.set("ExtendedTopics", to: "true")
+        var tenants = TenantTable()
+        tenants.configure(defaults: defaults, tenants: [:], acceptsUnknown: true)
+        options.tenants = TenantStore(tenants)
         rig = Rig(seed: seed, options)
         admin = RigAdminClient(rig)
         service = ServiceChecker(rig, admin)
@@ -55,20 +63,24 @@ package final class OutageRun {
         presence = PresenceWorkload(rig, &random)
         expiry = ExpiryWorkload(rig, admin)
         sink = SinkWorkload(rig, filter: OrderWorkload.topic)
-        streams = StreamWorkload(rig, admin, topic: OrderWorkload.topic)
+        streams = StreamWorkload(rig, topic: OrderWorkload.topic)
+        keyed = KeyedGroupWorkload(rig)
+        delayed = DelayedWorkload(rig)
         journal.allowsRefusals = true
     }
 
     package func run() -> SimulationReport {
         var isWhole = recover()
-        streams.define { run(for: Self.recoveryTimeMax, until: $0) }
+        streams.define(ask: ask)
         for kind in Outage.Kind.allCases.shuffled(using: &random).prefix(rounds) where isWhole {
             let nodes = (0..<rig.options.nodes).shuffled(using: &random)
+            keyed.declare(random.below(5), ask: ask)
             changeRanges(favoring: nodes)
             play(Outage(kind, among: nodes, &random))
             isWhole = recover()
             if kind == .shutdown { run(for: Self.willTimeMax) }
             if isWhole { checkPresence() }
+            keyed.checkOverlaps(&journal)
         }
         guard isWhole else { return report() }
         order.isPublishing = false
@@ -76,11 +88,15 @@ package final class OutageRun {
             journal.fail("publishes are still unacknowledged")
         }
         run(for: .seconds(2))
-        run(for: Self.recoveryTimeMax) { sink.queuedCount == 0 && streams.isSettled }
+        run(for: Self.recoveryTimeMax) {
+            sink.queuedCount == 0 && streams.isSettled && keyed.isSettled && delayed.isSettled
+        }
         presence.verify(&journal)
         order.verify(&journal)
         sink.verify(&journal)
         streams.verify(&journal)
+        keyed.verify(&journal)
+        delayed.verify(&journal)
         return report()
     }
 
@@ -111,6 +127,12 @@ package final class OutageRun {
         }
         order.sendsQoS0 = false
         run(for: .milliseconds(1_500))
+    }
+
+    private func ask(_ request: NodeRequest) -> AdminResponse? {
+        let ticket = admin.post(request, to: 0)
+        run(for: Self.recoveryTimeMax) { admin.respond(ticket, by: 0) != nil }
+        return admin.respond(ticket, by: 0)
     }
 
     private func post(_ request: NodeRequest, toLeaderOf range: RangeID) {
@@ -212,6 +234,8 @@ package final class OutageRun {
         guard rig.now >= pacedDue else { return }
         pacedDue = rig.now + .milliseconds(10)
         sink.act(&journal)
+        keyed.act(isBusy: order.isPublishing, &random, &journal)
+        delayed.act(isBusy: order.isPublishing, &random, &journal)
         streams.act(mayLeave: order.isPublishing, &random, &journal)
         expiry.act(isQuiet: false, &random, &journal)
     }
@@ -225,6 +249,7 @@ package final class OutageRun {
             ("ranges", rig.rigWorkers[0].worker.client.map.all.count),
             ("new clients checked", service.checkedCount),
             ("sink readers", sink.epochs.count), ("replayed messages", streams.readCount),
+            ("keyed messages", keyed.delivered.count), ("delayed messages", delayed.receivedCount),
             ("required deliveries", journal.owedCount),
             ("required wills", presence.devices.reduce(0) { $0 + $1.requiredWills.count }),
         ]

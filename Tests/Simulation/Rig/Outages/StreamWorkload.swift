@@ -9,25 +9,19 @@ import Policy
 /// - Its readers get the same messages, and never a gap.
 final class StreamWorkload {
     private let rig: Rig
-    private let admin: RigAdminClient
     private let topic: String
     private var definedAt: Int?
     private var readers: [SimulatedStreamReader] = []
 
-    init(_ rig: Rig, _ admin: RigAdminClient, topic: String) {
-        (self.rig, self.admin, self.topic) = (rig, admin, topic)
+    init(_ rig: Rig, topic: String) {
+        (self.rig, self.topic) = (rig, topic)
     }
 
     var readCount: Int { readers.reduce(0) { $0 + $1.payloads.count } }
     var gapCount: Int { readers.reduce(0) { $0 + $1.gapCount } }
 
-    /// The cluster must be whole. `wait` runs it until a condition holds.
-    func define(wait: (() -> Bool) -> Void) {
-        func ask(_ request: NodeRequest) -> AdminResponse? {
-            let ticket = admin.post(request, to: 0)
-            wait { admin.respond(ticket, by: 0) != nil }
-            return admin.respond(ticket, by: 0)
-        }
+    /// The cluster must be whole.
+    func define(ask: (NodeRequest) -> AdminResponse?) {
         for (name, seconds) in [("long", 3_600), ("short", 2)] {
             var record = StoredStream(name, in: .standard, number: 1, topics: [topic])
             (record.age, record.bytes) = (.seconds(seconds), 1 << 20)

@@ -95,6 +95,7 @@ extension Worker {
             case .finish(let wanted):
                 // These include the connections that closed before the scan reached them.
                 for owner in departures.owners { announce(owner, wanted) }
+                claimLeases(wanted)
                 regrantGroups(isTimer: false)
                 let done = OwnerResyncDone(
                     range: wanted.range, term: wanted.term, workers: UInt16(host.workers))

@@ -21,6 +21,8 @@ final class PendingAuthorization {
     /// The number of verdicts that have not arrived.
     var waiting = 0
     var timer = TimerID.none
+    /// The packet is not in the input, but is made from `AutoSubscribe`.
+    var isForAutoSubscribe = false
 
     init(_ session: SessionRef, _ purpose: Purpose, _ actions: [AccessAction]) {
         self.session = session

@@ -221,6 +221,7 @@ extension Worker {
                     session.pointee.cold?.authorization = nil
                 }
                 resumeInput(session, from: .authorization)
+                if authorization.isForAutoSubscribe { beginInput(session) }
             }
         }
     }

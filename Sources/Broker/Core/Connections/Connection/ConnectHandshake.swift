@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// The progress of one connection from its first byte to CONNACK.
 ///
@@ -19,6 +20,7 @@ struct ConnectHandshake {
     private var claimRetries: UInt8 = 0
     /// Whether a claim has found that the client id has an owner.
     var isTakeover = false
+    var connack: ConnackAdditions?
     /// An eviction that arrived before the claim or attach completed.
     private var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     /// The granted session expiry interval in seconds; 0xFFFFFFFF means that the session never

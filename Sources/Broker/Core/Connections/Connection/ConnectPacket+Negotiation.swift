@@ -67,6 +67,17 @@ extension ConnectPacket {
         if session.pointee.keepAlive != keepAlive {
             properties.serverKeepAlive = session.pointee.keepAlive
         }
+        let additions = cold.handshake.connack.take()
+        for (name, value) in additions?.userProperties ?? [] {
+            properties.userProperties.append(name: name, value: value)
+        }
+        if self.properties.requestResponseInformation {
+            let text =
+                additions?.responseInformation.map { Array($0.utf8) }
+                ?? ClientTopicTemplate(settings.responseInformation).expand(
+                    clientID: session.pointee.clientID, user: session.pointee.principal)
+            if let text, (1...0xFFFF).contains(text.count) { properties.responseInformation = text }
+        }
         properties.authenticationMethod = self.properties.authenticationMethod
         if !cold.authentication.connackData.isEmpty {
             properties.authenticationData = cold.authentication.connackData

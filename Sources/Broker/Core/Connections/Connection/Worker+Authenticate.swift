@@ -40,6 +40,7 @@ extension Worker {
                 reauthenticated(principal, data, session)
                 return
             }
+            cold.handshake.connack = principal.connack
             admit(principal, session)
         case .refused(let refusal): refuse(refusal, session)
         case .challenge(let data, let exchange):
@@ -66,6 +67,15 @@ extension Worker {
             // Most of the reason codes that authenticators return are valid only in CONNACK.
             disconnect(session, .notAuthorized, .disconnect(.reAuthFailed(reason: refusal.text)))
             return
+        }
+        if let server = refusal.serverReference {
+            writeConnack(
+                session, session.pointee.windows.version, code, serverReference: Array(server.utf8))
+            return closeConnection(
+                session,
+                .disconnect(
+                    .serverRedirected(isPermanent: code == .serverMoved, serverReference: server)),
+                because: EventCause(refusal.text))
         }
         let event: ChannelEvent =
             switch code {

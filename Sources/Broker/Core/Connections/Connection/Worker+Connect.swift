@@ -196,9 +196,11 @@ extension Worker {
         }
     }
 
-    /// Drops a will whose topic is reserved. The client is still accepted, without a will.
+    /// Drops a will whose topic is reserved or delayed. The client is still accepted.
     private func keptWill(_ will: WillMessage?, _ session: SessionHandle) -> WillMessage? {
-        guard let will, ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+        guard let will,
+            ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+                || isDelayed(will.topic, session)
         else { return will }
         dropWill(will, .invalidTopic, session)
         return nil
@@ -341,7 +343,7 @@ extension Worker {
         sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.
         refreshSessionSettings(session)
-        if resumesInput { resumeInput(session, from: .controlPacket) }
+        if resumesInput { beginInput(session) }
         if let reason = cold.handshake.deferredEviction(of: session.pointee.ownerEpoch),
             session.pointee.phase == .live
         {

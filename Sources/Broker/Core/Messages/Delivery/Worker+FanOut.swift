@@ -282,7 +282,8 @@ extension Worker {
     /// Counts and reports a message that is dropped before it reaches its receivers, such as QoS 0
     /// for a worker that is not keeping up.
     func dropBeforeReceivers(
-        _ reason: DropReason, _ message: borrowing Message, _ count: Int
+        _ reason: DropReason, _ message: borrowing Message, _ count: Int,
+        because cause: EventCause? = nil
     ) {
         let name = message.topicName
         let qos = Int(message.qos.rawValue)
@@ -291,7 +292,7 @@ extension Worker {
         let client = message.publisherHash
         countDrop(reason, kind: .messageDropped, tenant, count: count, client: client) {
             let topic = String(decoding: name, as: UTF8.self)
-            return record(tenant, [UInt8](publisher)) {
+            return record(tenant, [UInt8](publisher), because: cause) {
                 .session(.messageDropped(topic: topic, qos: qos, reason: reason))
             }
         }

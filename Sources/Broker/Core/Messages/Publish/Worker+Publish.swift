@@ -35,23 +35,36 @@ extension Worker {
         guard let topic = resolveTopic(packet, bytes, session) else { return }
         if overload.isShedding, shed(packet, topic, session) { return }
         if let refusal = refusal(of: packet, topic, bytes, session) {
-            refusePublish(packet, topic, refusal, session)
-            return
+            if refusal == .isDelayed { return handleDelayed(packet, topic, bytes, session) }
+            return refusePublish(packet, topic, refusal, session)
         }
         guard let origin = origin(of: packet, topic, session) else { return }
         if packet.isRepeatable, mayRepeat(packet, session) { run.begin(packet) }
         withMessage(packet, header, topic, bytes, session) { message in
-            if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
-                session.pointee.windows.isStored
-            {
-                putIntoOutbox(
-                    &message, packetID: packet.packetID, isRedelivery: packet.dup, serial: serial,
-                    session)
-            } else if run.isOpen, !mustWaitForRetain(message, origin) {
-                routeRun(&message, origin)
-            } else {
-                publish(&message, origin, from: session)
+            let stamps = tenant.pointee.settings.stamps
+            guard stamps.rawValue != 0 else { return accept(&message, packet, origin, session) }
+            run.end()
+            message.withStamps(stamps, user: session.pointee.principal) {
+                accept(&$0, packet, origin, session)
             }
+        }
+    }
+
+    @inline(__always)
+    private func accept(
+        _ message: inout Message, _ packet: PublishPacket, _ origin: PublishOrigin,
+        _ session: SessionHandle
+    ) {
+        if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
+            session.pointee.windows.isStored
+        {
+            putIntoOutbox(
+                Array(message.record().bytes), packetID: packet.packetID, isRedelivery: packet.dup,
+                serial: serial, session)
+        } else if run.isOpen, !mustWaitForRetain(message, origin) {
+            routeRun(&message, origin)
+        } else {
+            publish(&message, origin, from: session)
         }
     }
 
@@ -84,7 +97,7 @@ extension Worker {
     /// Returns the origin that waits for the outcome. For QoS 1 and 2 this opens an entry in the
     /// inbound window. Returns nil if there is nothing to publish.
     @inline(__always)
-    private func origin(
+    func origin(
         of packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ session: SessionHandle
     ) -> PublishOrigin? {
         if packet.qos == .atMostOnce { return PublishOrigin.none }
@@ -173,47 +186,6 @@ extension Worker {
         return aliasTopic.bytes
     }
 
-    /// The reason why a PUBLISH is rejected. The cases correspond to the rows of
-    /// Docs/Reference/REFUSALS.md.
-    enum PublishRefusal {
-        case topicInvalid
-        /// The topic is reserved for the server.
-        case topicReserved
-        case notAuthorized
-        case qosNotSupported
-        case retainNotSupported
-        case payloadFormatInvalid
-        /// The query to the authorizer failed.
-        case accessFailed
-        /// Not a rejection: the packet is waiting for the authorizer.
-        case awaitsAuthorization
-
-        var cause: EventCause {
-            switch self {
-            case .topicInvalid: .topicLimits("the topic")
-            case .topicReserved: DropReason.invalidTopic.cause
-            case .notAuthorized: DropReason.noPubPermission.cause
-            case .qosNotSupported: EventCause("the QoS is above the maximum", "MaximumQoS")
-            case .retainNotSupported: EventCause("retained messages are disabled", "RetainEnabled")
-            case .payloadFormatInvalid:
-                EventCause("the payload is not UTF-8", "PayloadFormatValidationEnabled")
-            case .accessFailed, .awaitsAuthorization:
-                EventCause("the permission check failed", "ByPassPermCheckError")
-            }
-        }
-
-        var reasonCode: ReasonCode {
-            switch self {
-            case .topicInvalid, .topicReserved: .topicNameInvalid
-            case .notAuthorized: .notAuthorized
-            case .qosNotSupported: .qosNotSupported
-            case .retainNotSupported: .retainNotSupported
-            case .payloadFormatInvalid: .payloadFormatInvalid
-            case .accessFailed, .awaitsAuthorization: .implementationSpecificError
-            }
-        }
-    }
-
     /// Checks a packet with the given topic. Has no effect on the client unless an authorizer is
     /// asked or the rules have just changed.
     @inline(__always)
@@ -231,10 +203,11 @@ extension Worker {
         {
             return .payloadFormatInvalid
         }
-        if topic.count > 2, topic[2] == 0x24,
-            ReservedTopics.forbids(topic[2...], clientID: session.pointee.names.clientID)
-        {
-            return .topicReserved
+        if topic.count > 2, topic[2] == 0x24 {
+            if ReservedTopics.forbids(topic[2...], clientID: session.pointee.names.clientID) {
+                return .topicReserved
+            }
+            if isDelayed(topic[2...], session) { return .isDelayed }
         }
         if !settings.pointee.settings.topicLimits.allow(topic) { return .topicInvalid }
         return accessRefusal(topic, packet, session)
@@ -244,7 +217,7 @@ extension Worker {
     /// reason code. QoS 0, and features that CONNACK announced as unavailable, get DISCONNECT. In
     /// 3.x the connection is closed. A message to a reserved topic can have no receiver, so it is
     /// dropped and the connection stays open even if the protocol cannot report the drop.
-    private func refusePublish(
+    func refusePublish(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ refusal: PublishRefusal,
         _ session: SessionHandle
     ) {
@@ -278,7 +251,8 @@ extension Worker {
             switch refusal {
             case .notAuthorized, .accessFailed:
                 .noPubPermission(topic: name, qos: qos, retain: packet.retain)
-            case .topicInvalid, .topicReserved: .invalidTopic(topic: name)
+            case .topicInvalid, .topicReserved, .isDelayed, .delayInvalid:
+                .invalidTopic(topic: name)
             case .qosNotSupported, .retainNotSupported, .payloadFormatInvalid, .awaitsAuthorization:
                 .protocolViolation(statement: "\(refusal)")
             }

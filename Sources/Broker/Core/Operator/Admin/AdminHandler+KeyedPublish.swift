@@ -17,7 +17,14 @@ extension AdminHandler {
         guard let tenant = admit(publish, ticket) else { return }
         guard !worker.nodeLoad.isDiskFull else { return respond(ticket, .refused(.storageFull)) }
         var record: [UInt8] = []
-        withMessage(publish.message, tenant) { record = [UInt8]($0.record().bytes) }
+        if let delayed = delayCommand(publish.message, tenant) {
+            guard worker.admitsDelayed(delayed, tenant, .none) else {
+                return respond(ticket, .refused(.quotaExceeded))
+            }
+            record = delayed.outboxEntry
+        } else {
+            withMessage(publish.message, tenant) { record = [UInt8]($0.record().bytes) }
+        }
         let outbox = Self.outbox(publish.tenant, key)
         var command = OutboxPublishCommand(publisher: outbox, idempotencyKey: key, record: record)
         command.fingerprint = fingerprint

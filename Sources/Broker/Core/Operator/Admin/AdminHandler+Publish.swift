@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import Policy
@@ -8,6 +9,10 @@ extension AdminHandler {
     func publish(_ publish: AdminPublish, _ ticket: UInt64) {
         guard worker.failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
         guard let tenant = admit(publish, ticket) else { return }
+        if let command = delayCommand(publish.message, tenant) {
+            guard worker.admitsDelayed(command, tenant, .admin(ticket)) else { return }
+            return worker.store(command, tenant, .admin(ticket))
+        }
         withMessage(publish.message, tenant) { message in
             worker.publish(&message, .admin(ticket))
         }
@@ -29,10 +34,25 @@ extension AdminHandler {
             worker.memoryVerdict(tenant).pressure != .over
         else { return refuse(.busy) }
         let settings = worker.tenants[tenant].pointee.settings
-        if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {
-            return refuse(fault)
+        var message = publish.message
+        if settings.extendedTopics, DelayedTopic.hasPrefix(message.topic) {
+            message.topic = DelayedTopic(message.topic, now: worker.wallTime)?.topic ?? []
         }
+        if let fault = message.fault(settings, isSystem: publish.isSystem) { return refuse(fault) }
         return tenant
+    }
+
+    /// Nil unless the admitted message is delayed.
+    func delayCommand(_ source: AdminMessage, _ tenant: TenantSlot) -> DelayCommand? {
+        guard worker.tenants[tenant].pointee.settings.extendedTopics,
+            let delayed = DelayedTopic(source.topic, now: worker.wallTime)
+        else { return nil }
+        var (source, command) = (source, DelayCommand?.none)
+        source.topic = delayed.topic
+        withMessage(source, tenant) {
+            command = delayed.command(for: &$0, of: nil, on: worker.address.node)
+        }
+        return command
     }
 
     func withMessage(
@@ -53,7 +73,8 @@ extension AdminHandler {
                             wallOffset: worker.clock.wallOffset,
                             expirySeconds: source.expirySeconds, tenantName: tenantName,
                             publisher: publisher)
-                        body(&message)
+                        message.withStamps(
+                            worker.tenants[tenant].pointee.settings.stamps, user: nil, body)
                     }
                 }
             }

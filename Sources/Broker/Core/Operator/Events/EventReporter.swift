@@ -42,6 +42,13 @@ package struct EventReporter: ~Copyable {
             kind, tenant, debugMode: debugMode, client: client, isRoutine: isRoutine, build)
     }
 
+    /// The tenants whose operators were told of `ExtendedTopics`. Bounded by the tenant slots.
+    private var toldOfExtendedTopics: Set<TenantSlot> = []
+
+    mutating func isFirstExtendedTopic(of tenant: TenantSlot) -> Bool {
+        toldOfExtendedTopics.insert(tenant).inserted
+    }
+
     /// Reports an event of the whole node.
     mutating func report(_ nodeEvent: NodeEvent, at time: WallTime) {
         let event = Event.node(nodeEvent)

@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 
 /// Attaches a connection to its persistent session's inbox. CONNACK then reports whether the
@@ -27,7 +28,7 @@ extension Worker {
         if sendBuffer.versions.active >= .isolation {
             command.isTracked = isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
-                WillEnvelope.wrap(&will, of: identity(session), on: address.node)
+                MessageEnvelope.wrap(&will.record, of: identity(session), on: address.node)
                 command.will = will
             }
         }

@@ -2,6 +2,7 @@ import Base
 import Inbox
 import KV
 import MQTT
+import NodeAPI
 import Policy
 
 /// Fans out the messages of outboxes whose home is this worker: QoS 2 messages of persistent
@@ -66,7 +67,14 @@ extension Worker {
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
         guard let tenant = tenants.register(name) else { return putBack(task) }
-        let will = ready.isWill ? WillEnvelope(ready.record) : nil
+        if var command = DelayCommand(outboxEntry: ready.record) {
+            (command.source, task.holdsLane) = (ready.source, true)
+            return store(command, tenant, .outbox(task))
+        }
+        if DelayedShards.matches(ready.publisher.clientID) {
+            return startDelayed(ready.record, task, tenant)
+        }
+        let will = ready.isWill ? MessageEnvelope(ready.record) : nil
         if will?.hasIdentity == true, !port.hasCurrentAccessRules { return putBack(task) }
         if let node = will?.node, !wills.announceFence(of: node, ready.willCause, host, sendBuffer)
         {
@@ -86,14 +94,38 @@ extension Worker {
                     finishOutbox(task, .noMatchingSubscribers)
                     return outboxFannedOut(task)
                 }
+                return message.withStamps(tenants[tenant].pointee.settings.stamps, user: will.user)
+                { publish(&$0, .outbox(task)) }
             }
             publish(&message, .outbox(task))
         }
     }
 
+    /// Publishes a delayed message that is due, unless its client has lost the right to. The
+    /// verdict of an authorizer that cannot respond at once still stands.
+    private func startDelayed(_ stored: [UInt8], _ task: OutboxTask, _ tenant: TenantSlot) {
+        guard port.hasCurrentAccessRules else { return putBack(task) }
+        let envelope = MessageEnvelope(stored)
+        stored[envelope.recordOffset...].withUnsafeBytes {
+            var message = Message(record: $0, tenant: tenant)
+            (message.publishedAt, message.wallOffset) = (messageTime, clock.wallOffset)
+            let verdict = envelope.verdict(
+                on: .publish(
+                    topic: message.topicText, qos: message.qos.rawValue, retain: message.retain),
+                tenant: tenants[tenant].pointee.name, clientID: Array(message.publisher),
+                node: address.node, port)
+            guard case .denied(let cause) = verdict else { return publish(&message, .outbox(task)) }
+            dropDelayed(
+                stored, tenant, .noPubPermission,
+                EventCause("a delayed message is no longer allowed: " + cause))
+            finishOutbox(task, .noMatchingSubscribers)
+            outboxFannedOut(task)
+        }
+    }
+
     /// Authorizes and reports a will that is due. Returns false if the will is dropped.
     private func admitWill(
-        _ message: borrowing Message, _ will: WillEnvelope, of clientID: [UInt8]
+        _ message: borrowing Message, _ will: MessageEnvelope, of clientID: [UInt8]
     ) -> Bool {
         let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
         let qos = Int(message.qos.rawValue)
@@ -186,5 +218,13 @@ extension Worker {
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }
         if !isAccepted { retryLater(.outboxDone(task)) }
+    }
+
+    func outboxDoneCompleted(_ task: OutboxTask, _ status: CompletionStatus) {
+        // A command that was proposed still reaches its range, so it needs no retry.
+        if status == .unavailable { retryLater(.outboxDone(task)) }
+        if status == .done, task.isQueueFull {
+            outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
+        }
     }
 }

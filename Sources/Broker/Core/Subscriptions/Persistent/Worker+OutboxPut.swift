@@ -7,14 +7,13 @@ import MQTT
 extension Worker {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
-        _ message: inout Message, packetID: UInt16, isRedelivery: Bool, serial: UInt32,
+        _ record: [UInt8], packetID: UInt16, isRedelivery: Bool, serial: UInt32,
         _ session: SessionHandle
     ) {
         if nodeLoad.isDiskFull {
             return finishPublish(serial, .refused(.quotaExceeded), session)
         }
         let name = sessionName(session)
-        let record = message.record()
         var options: OutboxPutCommand.Options = isRedelivery ? .isRedelivery : []
         if session.pointee.windows.version == .v5, session.pointee.awaitsOutcomes {
             options.insert(.isRefusable)
@@ -24,7 +23,7 @@ extension Worker {
             items: [
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
-                    packetID: packetID, record: [UInt8](record.bytes))
+                    packetID: packetID, record: record)
             ], options: options)
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)

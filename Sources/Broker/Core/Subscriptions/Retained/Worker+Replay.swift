@@ -13,7 +13,9 @@ extension Worker {
     func mayReplay(_ entry: SubscribeTask.Entry, _ session: SessionHandle) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
         guard settings.retainEnabled, settings.retainedMatchesMax > 0,
-            !entry.isReplay, SharedName(entry.filter) == nil
+            !entry.isReplay,
+            SharedName(entry.filter) == nil
+                || tenants.isExclusive(entry.filter, session.pointee.tenant)
         else { return false }
         switch entry.options.retainHandling {
         case .send: return true
@@ -29,12 +31,12 @@ extension Worker {
         guard session.pointee.phase == .live else { return }
         let settings = tenants[session.pointee.tenant].pointee.settings
         let task = ReplayTask(
-            session: session.ref, filter: entry.filter,
+            session: session.ref, filter: SharedName(entry.filter)?.filter ?? entry.filter,
             maximumQoS: entry.grantedQoS,
             subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
-                tenant: tenants.name(of: session.pointee.tenant), topic: entry.filter)
+                tenant: tenants.name(of: session.pointee.tenant), topic: task.filter)
             task.position = RetainPosition(key: key)
         }
         task.holder = holder

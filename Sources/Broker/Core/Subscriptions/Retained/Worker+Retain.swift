@@ -2,6 +2,7 @@ import Base
 import Inbox
 import KV
 import MQTT
+import NodeAPI
 import Policy
 import Retain
 
@@ -198,7 +199,7 @@ extension Worker {
         let isLate =
             messageTime.milliseconds > endedAt.milliseconds + WorkerLimits.promptWillMilliseconds
         // A partition closes connections whose clients return at once.
-        let node = outbox.ready.flatMap { WillEnvelope($0.record).node }
+        let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
         let isFailover = host.clusterView.outside.contains { $0 == node }
         guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
             return advanceRetained(task, .ready)

@@ -13,6 +13,15 @@ struct GroupMemberTable {
     mutating func insert(_ member: SessionRef) { members.insert(member.index) }
     mutating func remove(_ member: SessionRef) { members.remove(member.index) }
 
+    func all(in sessions: borrowing LocalSessionTable) -> [SessionHandle] {
+        var (found, next) = ([SessionHandle](), 0)
+        while let cell = members.first(from: next) {
+            if let session = sessions.session(at: cell) { found.append(session) }
+            next = cell + 1
+        }
+        return found
+    }
+
     /// Returns the members that this turn visits, from the cell `start` on. If more remain, sets a
     /// timer whose token is twice the next cell, plus one in the periodic pass.
     mutating func slice(

@@ -163,6 +163,12 @@ extension RoutePlan {
         return members[Int(group.firstMember) + position]
     }
 
+    /// Whether a declared group has members, or keeps messages without them. The options of its own
+    /// route tell the latter.
+    func collects(_ group: PlanGroup) -> Bool {
+        group.memberCount > 1 || members[Int(group.firstMember)].options != 0
+    }
+
     func tag(of member: PlanMember) -> MemberTag {
         member.isStored
             ? MemberTag(storedClientID: [UInt8](string(member.clientID)))

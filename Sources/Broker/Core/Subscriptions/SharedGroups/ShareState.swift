@@ -2,6 +2,7 @@ import Base
 import Inbox
 import KV
 import MQTT
+import Policy
 
 /// A session's membership in a shared group, as its worker sees it.
 ///
@@ -52,6 +53,10 @@ final class GroupMembership {
     var restriction = MemberRestriction()
     /// The newest term in which a leader of the group's inbox has pushed to this member.
     private var leaderTerm: UInt64 = 0
+    /// The newest term whose leader was told what the member holds.
+    var claimedTerm: UInt64 = 0
+    /// That of `group`.
+    let routingKey: [UInt8]
 
     /// Returns nil if `filter` is not a shared subscription. `address` and `epoch` are those of the
     /// session's worker.
@@ -64,6 +69,7 @@ final class GroupMembership {
         self.session = session.ref
         self.incarnation = incarnation
         group = shared.inbox(tenant)
+        routingKey = InboxKeys.routingKey(group)
         name =
             incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
             ?? GroupMemberName.transient(address, epoch, connectionToken: session.token)
@@ -72,6 +78,18 @@ final class GroupMembership {
         self.slot = slot
         self.options = options
         self.subscriptionID = subscriptionID
+    }
+
+    /// Whether the group is declared with a strategy that keeps each key at one member.
+    func hasKeys(_ options: WorkerOptions) -> Bool {
+        guard let configuration = options.configurationStore?.snapshot,
+            configuration.count(of: .group) > 0,
+            let name = SharedName(filter)?.group.name,
+            let tenant = group.tenant.withRawSpan({ TenantName(bytes: $0) }),
+            let record = configuration.group(String(decoding: name, as: UTF8.self), in: tenant)?
+                .record
+        else { return false }
+        return record.strategy != .balanced && filter.elementsEqual(record.subscription.utf8)
     }
 
     /// Returns false for the push of a former leader whose successor has pushed already. That one
@@ -370,6 +388,15 @@ final class ShareState {
         byGroup = [:]
         defer { memberships = [] }
         return memberships
+    }
+
+    /// Whether the client has yet to acknowledge a message from the queue of this group.
+    func hasLeases(of membership: GroupMembership) -> Bool {
+        func isLease(_ flight: SharedInFlightMessage) -> Bool {
+            flight.membership === membership && flight.sequence != 0
+        }
+        return flights.values.contains(where: isLease) || leased.values.contains(where: isLease)
+            || waiting.values.contains(where: isLease)
     }
 
     /// Whether a sent message is still held for its group.

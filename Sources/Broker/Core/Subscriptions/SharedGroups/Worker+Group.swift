@@ -36,15 +36,22 @@ extension Worker {
             guard let membership else { return }
             shareState(session).add(membership)
         }
-        guard let membership = session.pointee.cold?.share?.membership(filter: entry.filter) else {
-            return
-        }
+        task.entries[position].joinsAfterRoute = tenants.isExclusive(
+            entry.filter, session.pointee.tenant)
+        if !task.entries[position].joinsAfterRoute { proposeJoin(task, position) }
+    }
+
+    func proposeJoin(_ task: SubscribeTask, _ position: Int) {
+        guard let session = find(task.session),
+            let membership = session.pointee.cold?.share?.membership(
+                filter: task.entries[position].filter)
+        else { return deferIntents(task, [position]) }
         task.waiting += 1
         let command = GroupJoinCommand(
             group: membership.group, member: membership.name,
             limits: tenants.queuePolicy(session.pointee.tenant).storedLimits.forGroup)
         let isAccepted = propose(
-            .inbox, InboxKeys.routingKey(membership.group), .groupJoin(task, entry: position)
+            .inbox, membership.routingKey, .groupJoin(task, entry: position)
         ) { InboxCommand.groupJoin(command).encode(into: &$0) }
         if !isAccepted {
             task.waiting -= 1
@@ -77,6 +84,10 @@ extension Worker {
         guard let share = session.pointee.cold?.share else { return }
         for entry in task.entries where !entry.code.isFailure {
             guard let membership = share.membership(filter: entry.filter) else { continue }
+            // An earlier membership of this connection has ignored its leases while it was leaving.
+            if !membership.isGranted, membership.hasKeys(options) {
+                sendGroupCredit(membership, session, 0)
+            }
             membership.isGranted = true
             grantGroupCredit(membership, session)
         }
@@ -90,6 +101,8 @@ extension Worker {
         share.remove(membership)
         announceRoom(share)
         announce(.backlogEnded, to: share.backlog.takeNotified())
+        // Its keys must not move while the client works on their messages.
+        if membership.hasKeys(options) { return leaveWhenSettled(membership) }
         // The member keeps the messages that it holds, whether sent or queued. This connection will
         // acknowledge them.
         for sequence in share.flights.keys.sorted() {
@@ -114,9 +127,12 @@ extension Worker {
             return
         }
         flushAcknowledgements(of: membership)
+        if share?.hasLeases(of: membership) == true, membership.hasKeys(options) {
+            return retryLater(.leave(membership))
+        }
         let command = GroupLeaveCommand(group: membership.group, member: membership.name)
         let isAccepted = propose(
-            .inbox, InboxKeys.routingKey(membership.group), .groupLeave(membership)
+            .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
         if !isAccepted { retryLater(.leave(membership)) }
     }
@@ -259,6 +275,20 @@ extension Worker {
         if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&timers, now: now) }
     }
 
+    /// Tells a new leader what the members hold. From now on they ignore the leases of its
+    /// predecessors.
+    func claimLeases(_ wanted: OwnerResyncRequest) {
+        guard sendBuffer.versions.active >= .budgets else { return }
+        for session in groupMembers.all(in: sessions) {
+            for membership in session.pointee.cold?.share?.memberships ?? []
+            where wanted.bounds.contains(membership.routingKey) {
+                membership.claimedTerm = max(membership.claimedTerm, wanted.term)
+                guard membership.isGranted, !membership.held.isEmpty else { continue }
+                grantGroupCredit(membership, session, claimsLeases: true)
+            }
+        }
+    }
+
     /// Sends a member's credit without waiting for the next credit timer, if the member finishes
     /// its leases quickly enough for more credit or has been denied a message.
     func updateCredit(_ membership: GroupMembership) {
@@ -270,22 +300,24 @@ extension Worker {
     }
 
     func grantGroupCredit(
-        _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false
+        _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false,
+        claimsLeases: Bool = false
     ) {
         let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
         let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
-        sendGroupCredit(membership, session, UInt32(credit), access)
+        sendGroupCredit(membership, session, UInt32(credit), access, claimsLeases: claimsLeases)
     }
 
     private func sendGroupCredit(
         _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32,
-        _ access: GroupMemberAccess? = nil
+        _ access: GroupMemberAccess? = nil, claimsLeases: Bool = false
     ) {
         var message = GroupCreditMessage(
             group: membership.group, member: membership.name,
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
+        if claimsLeases { message.held = membership.held.sorted() }
         if sendBuffer.versions.active >= .budgets,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {

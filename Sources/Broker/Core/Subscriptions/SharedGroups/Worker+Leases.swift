@@ -41,7 +41,8 @@ extension Worker {
                 metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
                 return
             }
-            for entry in push.entries {
+            for entry in push.entries
+            where entry.sequence == 0 || push.term ?? .max >= membership.claimedTerm {
                 receiveLease(entry, push.incarnation, membership, share, session)
                 guard session.pointee.phase == .live else { return }
             }
@@ -105,7 +106,7 @@ extension Worker {
             group: membership.group, member: membership.name,
             sequences: [lease.sequence])
         let isAccepted = propose(
-            .inbox, InboxKeys.routingKey(membership.group), .groupTake(lease)
+            .inbox, membership.routingKey, .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
         if !isAccepted { retryLater(.take(lease)) }
     }
@@ -291,7 +292,7 @@ extension Worker {
                 receiveMaximum: Int(session.pointee.windows.receiveMaximum), stored.limits)
         else { return false }
         if membership.marks.contains(.held) { return true }
-        let key = InboxKeys.routingKey(membership.group)
+        let key = membership.routingKey
         guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else { return false }
         membership.marks.insert(.held)
         proposeHeld(acknowledging.held.add(.member(membership), in: range, &timers, now: now))
@@ -310,7 +311,7 @@ extension Worker {
             ])
         membership.openAcknowledgements += 1
         let isAccepted = propose(
-            .inbox, InboxKeys.routingKey(membership.group),
+            .inbox, membership.routingKey,
             .groupAcknowledge(membership, entries)
         ) { InboxCommand.acknowledge(command).encode(into: &$0) }
         if !isAccepted { groupAcknowledged(membership, entries, isDone: false) }

@@ -11,6 +11,7 @@ import Policy
 /// |---|---|
 /// | `$share` | the next member with room on this node, round-robin; else the group's inbox |
 /// | `$share`, in `ClusterWideSharedGroups` | the same, on any node |
+/// | `$share`, declared | the group's inbox, which applies the strategy |
 /// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
 /// If every member with room on this node has a backlog (`MemberBacklog`), a member on another node
@@ -29,6 +30,10 @@ extension Worker {
     ) {
         let group = plan.groups[index]
         guard group.memberCount > 0 else { return }
+        if group.isDeclared {
+            guard plan.collects(group) else { return }
+            return storeForGroup(&message, plan.inboxID(of: group), origin, &progress)
+        }
         let member: PlanMember? =
             switch group.kind {
             case .ordered:
@@ -96,6 +101,7 @@ extension Worker {
     func isForGroupInbox(_ message: inout Message, _ plan: RoutePlan) -> Bool {
         for index in plan.groups.indices where plan.groups[index].memberCount > 0 {
             let group = plan.groups[index]
+            if group.isDeclared, plan.collects(group) { return true }
             let member: PlanMember? =
                 switch group.kind {
                 case .ordered:

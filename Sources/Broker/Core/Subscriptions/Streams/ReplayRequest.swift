@@ -26,7 +26,8 @@ final class ReplayRequest {
         guard let filter = ReplayFilter(whole) else {
             throw Refusal(
                 text:
-                    "write $replay/NAME/START/+/FILTER or $stream/NAME/FILTER, outside a shared subscription"
+                    "write $replay/NAME/START/+/FILTER or $stream/NAME/FILTER, "
+                    + "outside a shared subscription"
             )
         }
         guard let stream = configuration.stream(filter.name, in: tenant)?.record, !stream.isDeleted

@@ -100,7 +100,8 @@ extension StreamReaders {
     private func reportGap(in stream: String, _ session: SessionHandle) {
         worker.metrics.streamGaps &+= 1
         let cause = EventCause(
-            "the stream '\(stream)' no longer has messages that this reader has not read; see its keep"
+            "the stream '\(stream)' no longer has messages that this reader has not "
+                + "read; see its keep"
         )
         worker.countDrop(
             .expired, kind: .storedDropped, session.pointee.tenant,

@@ -54,7 +54,8 @@ extension StreamReaders {
             let isNew = subscription(entry.filter, of: session.ref) == nil
             guard !isNew || room > 0 else {
                 let limits =
-                    "\(StreamLimits.replaysMax) replays, and a tenant \(Self.tenantReplaysMax) on each loop"
+                    "\(StreamLimits.replaysMax) replays, and a tenant "
+                    + "\(Self.tenantReplaysMax) on each loop"
                 task.entries[position].refuse(.quotaExceeded, "a session may have " + limits)
                 continue
             }
@@ -162,7 +163,7 @@ extension StreamReaders {
         guard session.pointee.phase == .live else { return }
         guard let replays else { return disconnectForStorage(session) }
         for replay in replays { add(replay, session) }
-        worker.resumeInput(session, from: .controlPacket)
+        worker.beginInput(session)
     }
 
     private func disconnectForStorage(_ session: SessionHandle) {

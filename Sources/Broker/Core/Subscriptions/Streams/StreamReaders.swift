@@ -180,8 +180,8 @@ final class StreamReaders {
         case .feed(let subscription, let cursor): fed(subscription, to: cursor, .decode(result))
         case .tail(let tail, let offset):
             guard offset == tail.offset else { return }
-            if let news = StreamNews.decode(result), news.end != offset {
-                wake(tail, to: news.end, tags: news.tags)
+            if let update = StreamUpdate.decode(result), update.end != offset {
+                wake(tail, to: update.end, tags: update.tags)
             } else if InboxResult.status(of: result) == .noSession {
                 wake(tail, to: offset, tags: nil)
             }

@@ -17,13 +17,15 @@ final class SubscribeTask {
         /// The number of the persistent session's intent that must be completed; 0 for none.
         var intent: UInt64 = 0
         var wantsRetained = false
+        /// Set for an exclusive subscription, whose route decides who gets it.
+        var joinsAfterRoute = false
         /// Whether the subscription is reserved in the tenant's quota, until its range counts it.
         var isReserved = false
         var isSharedReserved = false
         /// Whether the filter reads a stream, and its state in a valid SUBSCRIBE.
         var isReplay = false
         var replay: ReplayRequest?
-        /// Why a replay was refused, for the log.
+        /// Why a filter with a prefix was refused, for the log.
         var refusal: String?
 
         var changesRoute: Bool { !code.isFailure && !isReplay }
@@ -64,6 +66,8 @@ final class SubscribeTask {
     /// The ticket of the admin request that this task serves, if any. No SUBACK or UNSUBACK is sent
     /// in that case.
     var admin: UInt64?
+    /// The task serves `AutoSubscribe`, and sends no SUBACK either.
+    var isAutomatic = false
     /// The exhausted tenant quota, if that is why existing filters could be replaced but none
     /// added.
     var exhausted: ResourceType?

@@ -29,8 +29,15 @@ extension Worker {
             let route = storedRoute(
                 message.session, intent.incarnation, intent.subscription.filter,
                 intent.subscription.options, intent.subscription.subscriptionID)
+            let tenant = message.session.tenant.withRawSpan { TenantName(bytes: $0) }
+            let isExclusive =
+                intent.isAddition && route.group != nil
+                && tenant.flatMap { tenants.register($0) }.map {
+                    tenants.isExclusive(intent.subscription.filter, $0)
+                } == true
             task.waiting += 1
             let accepted = changeRoute(route, .intentRoute(task)) {
+                if isExclusive { return $0.add(route, membersMax: 1) }
                 if intent.isAddition { $0.add(route) } else { $0.remove(route) }
             }
             if accepted {
@@ -47,7 +54,9 @@ extension Worker {
     private func changeMembership(
         _ intent: IntentReadyMessage.Intent, _ session: SessionName, _ task: IntentTask
     ) {
-        guard let shared = SharedName(intent.subscription.filter) else { return }
+        // The route of a declared group is not that of a member.
+        guard let shared = SharedName(intent.subscription.filter), session.clientID.first != 0
+        else { return }
         let group = shared.inbox(session.tenant)
         let member = GroupMemberName.stored(session.clientID, incarnation: intent.incarnation)
         var command = InboxCommand.groupLeave(GroupLeaveCommand(group: group, member: member))
@@ -56,7 +65,11 @@ extension Worker {
                 let tenant = tenants.register(name)
             else { return }
             let limits = tenants.queuePolicy(tenant).storedLimits.forGroup
-            command = .groupJoin(GroupJoinCommand(group: group, member: member, limits: limits))
+            var join = GroupJoinCommand(group: group, member: member, limits: limits)
+            join.isSole =
+                tenants.isExclusive(intent.subscription.filter, tenant)
+                && sendBuffer.versions.active >= .budgets
+            command = .groupJoin(join)
         }
         task.waiting += 1
         let isAccepted = propose(.inbox, InboxKeys.routingKey(group), .intentRoute(task)) {

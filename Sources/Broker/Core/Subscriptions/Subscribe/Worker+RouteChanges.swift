@@ -73,6 +73,12 @@ extension Worker {
         }
         // A rejection by a full group is final. Any other failure is retried.
         if code?.isDone != true, code != .groupFull { deferIntents(task, [position]) }
+        if exchange(&task.entries[position].joinsAfterRoute, with: false) {
+            if code == .groupFull {
+                task.entries[position].refusal = "another client has this exclusive subscription"
+            }
+            if code?.isDone == true { proposeJoin(task, position) }
+        }
         withSession(task.session) { session in
             if task.isSubscribe || code?.isDone == true {
                 reportRoute(task, position, session)

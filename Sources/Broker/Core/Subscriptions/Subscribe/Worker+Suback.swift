@@ -55,7 +55,7 @@ extension Worker {
     func respond(_ task: SubscribeTask, _ session: SessionHandle) {
         let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
-        if hasFailed, version != .v5 {
+        if hasFailed, version != .v5 || task.isAutomatic {
             // An MQTT 3.x UNSUBACK would report success, and a SUBACK a denial, which clients do
             // not retry. After a disconnect they try again.
             reportRefusedFilters(task, session)
@@ -66,10 +66,12 @@ extension Worker {
         let packet = SubackPacket(
             packetID: task.packetID, reasonCodes: task.entries.map(\.code))
         let limit = Int(session.pointee.packetSizeMax)
-        let isSent = send(session) {
-            packet.encode(
-                task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
-        }
+        let isSent =
+            task.isAutomatic
+            || send(session) {
+                packet.encode(
+                    task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
+            }
         guard isSent else {
             disconnect(
                 session, .implementationSpecificError,

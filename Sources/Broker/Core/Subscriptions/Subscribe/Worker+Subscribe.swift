@@ -17,9 +17,12 @@ import Policy
 /// The connection's input is paused until SUBACK is sent, so that changes to one filter stay in
 /// order.
 extension Worker {
-    func handleSubscribe(_ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle) {
+    func handleSubscribe(
+        _ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle,
+        isAutomatic: Bool = false
+    ) {
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if packet.entryCount > settings.topicFiltersPerSubscribeMax {
+        if packet.entryCount > settings.topicFiltersPerSubscribeMax, !isAutomatic {
             disconnect(
                 session, .quotaExceeded,
                 .disconnect(
@@ -35,13 +38,17 @@ extension Worker {
             let judged = judge(entry, packet, bytes, settings, session)
             let code = judged.code
             if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return }
-            if session.pointee.contradictsConnack(code) {
+            if session.pointee.contradictsConnack(code), !isAutomatic {
                 refuseContradiction(code, bytes.array(entry.filter), session)
                 return
             }
             task.entries.append(judged)
         }
-        guard queryFilterPermissions(task, session) else { return }
+        task.isAutomatic = isAutomatic
+        guard queryFilterPermissions(task, session) else {
+            session.pointee.cold?.authorization?.isForAutoSubscribe = isAutomatic
+            return
+        }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)
@@ -61,6 +68,16 @@ extension Worker {
         func check(_ filter: RawSpan) -> ReasonCode {
             authorize(filter, options.maximumQoS, packet, settings, session)
         }
+        if ExtendedFilter.hasPrefix(filter), allowsExtendedTopic(filter, session) {
+            guard let whole = translate(filter, isSubscribe: true, session), !entry.options.noLocal
+            else {
+                return SubscribeTask.Entry(
+                    filter: filter, options: options, code: .topicFilterInvalid,
+                    refusal: ExtendedFilter.forms)
+            }
+            return SubscribeTask.Entry(
+                filter: whole, options: entry.options, code: whole.withRawSpan(check))
+        }
         if filter.first == UInt8(ascii: "$"),
             ReplayFilter.hasPrefix(SharedName(filter)?.filter ?? filter),
             (try? TopicFilter.parse(bytes, entry.filter, .protocolLimits)) != nil,
@@ -72,6 +89,15 @@ extension Worker {
         }
         return SubscribeTask.Entry(
             filter: filter, options: options, code: check(bytes.extracting(entry.filter.range)))
+    }
+
+    func translate(_ filter: [UInt8], isSubscribe: Bool, _ session: SessionHandle) -> [UInt8]? {
+        let tenant = tenants[session.pointee.tenant]
+        guard tenant.pointee.settings.extendedTopics, ExtendedFilter.hasPrefix(filter) else {
+            return nil
+        }
+        return ExtendedFilter.translate(
+            filter, isSubscribe: isSubscribe, tenant, options.configurationStore?.snapshot)
     }
 
     /// A bridge must not get its own messages back, and must see which ones are retained.

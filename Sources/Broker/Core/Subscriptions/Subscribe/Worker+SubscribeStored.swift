@@ -133,7 +133,12 @@ extension Worker {
                 busy.append(position)
                 continue
             }
-            if item.intent != 0 { changeStoredRoute(task, position, session) }
+            // The session may have an exclusive subscription whose route was refused in its
+            // absence.
+            let isExclusive = tenants.isExclusive(task.entries[position].filter, tenant)
+            if item.intent != 0 || isExclusive && item.outcome == .replaced {
+                changeStoredRoute(task, position, session)
+            }
             guard !task.entries[position].code.isFailure else { continue }
             if task.isSubscribe {
                 join(task, position, slot: nil, session)
@@ -167,8 +172,7 @@ extension Worker {
         let options = task.subscription(entry).options
         let route = storedRoute(
             sessionName(session), task.incarnation, entry.filter, options, task.subscriptionID)
-        let members = UInt32(
-            clamping: tenants[session.pointee.tenant].pointee.settings.sharedGroupMembersMax)
+        let members = tenants.membersMax(entry.filter, session.pointee.tenant)
         task.waiting += 1
         let accepted = changeRoute(route, .route(task, entry: position)) {
             if task.isSubscribe {

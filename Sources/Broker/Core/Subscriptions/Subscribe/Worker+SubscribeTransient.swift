@@ -68,8 +68,7 @@ extension Worker {
     ) {
         let route = transientRoute(
             tenants.name(of: session.pointee.tenant), task.entries[position].filter, token)
-        let members = UInt32(
-            clamping: tenants[session.pointee.tenant].pointee.settings.sharedGroupMembersMax)
+        let members = tenants.membersMax(task.entries[position].filter, session.pointee.tenant)
         task.waiting += 1
         let accepted = changeRoute(route, .route(task, entry: position)) {
             $0.add(route, membersMax: members)

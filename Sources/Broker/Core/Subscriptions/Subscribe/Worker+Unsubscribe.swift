@@ -24,9 +24,11 @@ extension Worker {
             let isFilter = (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil
             let code: ReasonCode =
                 isInUse ? .packetIdentifierInUse : isFilter ? .success : .topicFilterInvalid
+            let name = bytes.array(filter)
             task.entries.append(
                 SubscribeTask.Entry(
-                    filter: bytes.array(filter), options: SubscriptionOptions(rawValue: 0),
+                    filter: translate(name, isSubscribe: false, session) ?? name,
+                    options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }
         guard queryFilterPermissions(task, session),

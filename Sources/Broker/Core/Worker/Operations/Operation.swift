@@ -42,6 +42,7 @@ enum Operation {
     case acknowledge(SessionRef, received: [UInt64], FinishedEntries)
     case outboxPut(SessionRef, serial: UInt32)
     case outboxDone(OutboxTask)
+    indirect case delay(DelayCommand, TenantSlot, PublishOrigin, WindowCharge)
     case pubrel(SessionRef, packetID: UInt16)
     /// Releases a QoS 2 exchange that the client has forgotten. No packet is sent in response.
     case resumedRelease(SessionRef)
@@ -82,9 +83,10 @@ enum Operation {
     /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
 
-    /// Whether a client waits for this step of a SUBSCRIBE or UNSUBSCRIBE. A full queue to the
-    /// range does not refuse it, because `InputScheduler.subscribing` bounds such commands.
-    var isSubscriptionChange: Bool {
+    /// Whether a tenant's window bounds such commands, so that a full queue to the range does not
+    /// refuse them: the steps of a SUBSCRIBE or UNSUBSCRIBE, and delayed messages.
+    var hasTenantWindow: Bool {
+        if case .delay = self { return true }
         if case .route = self { return true }
         if case .storedSubscription = self { return true }
         if case .groupJoin = self { return true }

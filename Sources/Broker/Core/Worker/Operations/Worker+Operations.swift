@@ -13,7 +13,7 @@ extension Worker {
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
         _ write: (inout ByteWriter) -> Void
     ) -> Bool {
-        let isBounded = operation.isSubscriptionChange
+        let isBounded = operation.hasTenantWindow
         return submit(operation) {
             client.propose(store, key: key, token: $0, now: now, mayExceedLimits: isBounded, write)
         }
@@ -34,14 +34,20 @@ extension Worker {
         }
         // Replays and leases have their own flow control.
         guard isAccepted, task.replay == nil, task.lease == nil else { return isAccepted }
-        task.charge = fanOuts.stored.windows.charge(batch.weight, to: task.tenant)
-        if !fanOuts.stored.windows.hasRoom(task.tenant), let reading = input.reading,
+        task.charge = chargeStored(batch.weight, to: task.tenant)
+        return true
+    }
+
+    @inline(__always)
+    func chargeStored(_ weight: Int, to tenant: TenantSlot) -> WindowCharge {
+        let charge = fanOuts.stored.windows.charge(weight, to: tenant)
+        if !fanOuts.stored.windows.hasRoom(tenant), let reading = input.reading,
             beginYield(sessions[reading])
         {
             let publisher = sessions[reading].ref
-            fanOuts.stored.windows.wait(.publisher(publisher), of: task.tenant, now: now)
+            fanOuts.stored.windows.wait(.publisher(publisher), of: tenant, now: now)
         }
-        return true
+        return charge
     }
 
     /// Sends a query to the range that contains `key`.
@@ -135,12 +141,10 @@ extension Worker {
         case .routeRemoval(let vacated, var charge):
             subscribing.release(&charge)
             if !isDone { removeRouteLater(vacated) }
-        case .outboxDone(let task):
-            // A command that was proposed still reaches its range, so it needs no retry.
-            if completion.status == .unavailable { retryLater(.outboxDone(task)) }
-            if isDone, task.isQueueFull {
-                outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
-            }
+        case .outboxDone(let task): outboxDoneCompleted(task, completion.status)
+        case .delay(let command, let tenant, let origin, let charge):
+            let status = InboxResult.status(of: result.array)
+            delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach, .limits, .responseIgnored: break
         }
     }

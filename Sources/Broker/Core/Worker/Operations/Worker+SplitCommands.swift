@@ -42,8 +42,14 @@ extension Worker: CommandSplitter {
         if case .acknowledge = operation { return .never }
         if case .outboxPut = operation { return .shared }
         if case .retain(let task) = operation, task.origin.connection != nil { return .shared }
+        if case .delay(_, _, let origin, _) = operation { return origin.commandTimeout }
         guard case .insert(let task) = operation, let tracker = task.tracker else { return .own }
-        let origin = trackers[tracker].pointee.origin
-        return origin.outboxSource != nil ? .never : origin.connection != nil ? .shared : .own
+        return trackers[tracker].pointee.origin.commandTimeout
+    }
+}
+
+extension PublishOrigin {
+    fileprivate var commandTimeout: CommandTimeout {
+        outboxSource != nil ? .never : connection != nil ? .shared : .own
     }
 }

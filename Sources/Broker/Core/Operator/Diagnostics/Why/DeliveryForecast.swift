@@ -60,6 +60,12 @@ struct DeliveryForecast {
         if check.packetBytes(.v311) > settings.packetBytesMax {
             refuse("tooLarge", "it is larger than MaxUserPayloadBytes=\(settings.packetBytesMax)")
         }
+        if DelayedTopic.hasPrefix(check.topic), settings.extendedTopics {
+            found.append(
+                Finding(
+                    "delayedTopic", .prevents,
+                    "The message is delayed. Ask about the topic behind $delayed/SECONDS/."))
+        }
         if ReservedTopics.contains(check.topic) {
             let text = "Topics below $SYS, $share and $oshare are reserved: what clients publish "
             found.append(Finding("reservedTopic", .mayPrevent, text + "there is dropped."))

@@ -2,12 +2,12 @@ import Base
 import EventLoops
 import Policy
 
-/// Completes the changes of streams that their requests have left unfinished, and reports the
-/// streams' metrics.
+/// Completes the changes of streams and declared groups that their requests have left unfinished,
+/// and reports the streams' metrics.
 ///
-/// Its thread starts with the first stream. Only the live store node with the lowest ID acts, but
-/// two at once do no harm.
-package final class StreamSupervisor: Sendable {
+/// Its thread starts with the first definition. Only the live store node with the lowest ID acts,
+/// but two at once do no harm.
+package final class DefinitionSupervisor: Sendable {
     /// The rows of Docs/Reference/METRICS.md.
     package static let metrics = [
         ("stream_messages", "Messages in a stream. One node of the cluster reports these gauges."),
@@ -24,26 +24,44 @@ package final class StreamSupervisor: Sendable {
 
     /// Returns false if it must be called again.
     func startIfNeeded() -> Bool {
-        environment.gateway.configuration.snapshot.count(of: .stream) == 0
+        !hasDefinitions
             || isRunning.withLock {
                 $0 = $0 || DetachedThread.start(name: "apus-streams") { self.run() }
                 return $0
             }
     }
 
+    private var hasDefinitions: Bool {
+        [.stream, .group].contains { environment.gateway.configuration.snapshot.count(of: $0) > 0 }
+    }
+
     private func run() {
+        var groupsDone: UInt64 = 0
         var series: [[String]: [MetricSeries?]] = [:]
         while !environment.isStopping {
-            report((try? review(NodeChannel(environment.gateway))) ?? [], &series)
+            report((try? review(NodeChannel(environment.gateway), &groupsDone)) ?? [], &series)
             ThreadPause.wait(for: Self.interval)
         }
     }
 
-    private func review(_ channel: NodeChannel) throws(SinkError) -> [StreamStatus] {
-        guard channel.configuration.snapshot.count(of: .stream) > 0,
+    /// All groups up to the revision `groupsDone` are in force.
+    private func review(_ channel: NodeChannel, _ groupsDone: inout UInt64) throws(SinkError)
+        -> [StreamStatus]
+    {
+        guard hasDefinitions,
             try channel.nodes().filter({ $0.state == .up && $0.role.storesData }).map(\.node).min()
                 == channel.address.node
         else { return [] }
+        if channel.configuration.snapshot.groups().contains(where: { $0.revision > groupsDone }) {
+            let groups = try channel.currentConfiguration().groups().filter {
+                $0.revision > groupsDone
+            }
+            let open = groups.filter {
+                !GroupAdministration.reconcile($0.record, revision: $0.revision, channel)
+            }
+            groupsDone =
+                open.map { $0.revision - 1 }.min() ?? groups.map(\.revision).max() ?? groupsDone
+        }
         let all = StreamAdministration(channel: channel).status(
             of: channel.configuration.snapshot.streams())
         for status in all where status.state == .changing || status.state == .deleting {

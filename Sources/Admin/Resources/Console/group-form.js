@@ -1,0 +1,54 @@
+// The dialogs that declare a shared group, and withdraw a declaration.
+
+import { get, ifUnchanged, request, segment } from "./api.js";
+import { openDialog } from "./dialog.js";
+import { count } from "./format.js";
+import { checkbox, input } from "./forms.js";
+import { confirmChange } from "./toast.js";
+import { facts, grid, mono } from "./widgets.js";
+
+/** @param {string} name */
+const pathOf = (name) => `/groups/${segment(name)}`;
+
+/**
+ * @param {PageContext} context
+ * @param {Group} [group] a declared group
+ */
+export async function askForGroup({ tenant, reload }, group) {
+  const old = group && await get(pathOf(group.group), { tenant });
+  const { strategy = "balanced", keepWithoutMembers, maxAge, queueBytes } = old?.definition ?? {};
+  openDialog({ title: group ? `Edit ${group.name}` : "Declare a group", action: "Save" }, [
+    !group && [
+      input("Name", "name", { required: true }, "Members subscribe to $share/NAME/FILTER."),
+      input("Topic filter", "filter", { required: true }),
+    ],
+    input("Strategy", "strategy", { value: strategy, required: true },
+      "balanced, publisher, topic, a level such as topic[1], or single."),
+    checkbox("Keep messages without members", "keeps", { checked: keepWithoutMembers }),
+    grid("halves",
+      input("Keep for", "maxAge", { value: maxAge, placeholder: "No limit" }),
+      input("Keep at most", "queueBytes", { value: queueBytes, placeholder: "As for a session" })),
+  ], async (values) => {
+    await request("PUT", pathOf(group?.group ?? values.name), { tenant }, {
+      filter: group?.filter ?? values.filter, strategy: values.strategy,
+      keepWithoutMembers: Boolean(values.keeps),
+      maxAge: values.maxAge || undefined, queueBytes: values.queueBytes || undefined,
+    }, ifUnchanged(old?.revision));
+    confirmChange("The group has been declared.");
+    reload();
+  });
+}
+
+/**
+ * @param {PageContext} context
+ * @param {Group} group
+ */
+export function askToWithdraw({ tenant, reload }, { name, group, members, queuedMessages }) {
+  openDialog({ title: "Make this group ordinary?", action: "Withdraw", isDestructive: true },
+    facts({ Group: mono(name), "Messages that are lost": count(members ? 0 : queuedMessages) }),
+    async () => {
+      await request("DELETE", pathOf(group), { tenant });
+      confirmChange("The declaration has been withdrawn.");
+      reload();
+    });
+}

@@ -1,0 +1,114 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import NodeAPI
+import Policy
+
+/// Stores delayed messages in their shards. `Worker+Outbox` publishes them when they are due.
+///
+/// QoS 2 from a persistent session passes through that session's outbox first, like any other.
+extension Worker {
+    /// Whether a topic asks for a delay. Tells the operator if only the setting is missing.
+    @inline(never)
+    func isDelayed(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
+        DelayedTopic.hasPrefix(name) && allowsExtendedTopic(name, session)
+    }
+
+    func allowsExtendedTopic(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
+        if tenants[session.pointee.tenant].pointee.settings.extendedTopics { return true }
+        guard events.isFirstExtendedTopic(of: session.pointee.tenant) else { return false }
+        report(.distError, session, because: .extendedTopicsOff) {
+            .dist(
+                .distError(
+                    topic: String(decoding: name, as: UTF8.self), messages: 0, code: "ordinaryTopic"
+                ))
+        }
+        return false
+    }
+
+    /// Checks a PUBLISH as if it had the topic behind the prefix.
+    @inline(never)
+    func handleDelayed(
+        _ packet: PublishPacket, _ whole: UnsafeRawBufferPointer, _ bytes: RawSpan,
+        _ session: SessionHandle
+    ) {
+        guard let delayed = DelayedTopic(whole[2...], now: wallTime) else {
+            return refusePublish(packet, whole, .delayInvalid, session)
+        }
+        delayed.prefixed.withUnsafeBytes { topic in
+            if let refusal = refusal(of: packet, topic, bytes, session) {
+                return refusePublish(packet, topic, refusal, session)
+            }
+            guard let origin = origin(of: packet, topic, session) else { return }
+            let tenant = session.pointee.tenant
+            withMessage(packet, nil, topic, bytes, session) { message in
+                message.withStamps(
+                    tenants[tenant].pointee.settings.stamps, user: session.pointee.principal
+                ) {
+                    let command = delayed.command(for: &$0, of: identity(session), on: address.node)
+                    guard admitsDelayed(command, tenant, origin) else { return }
+                    guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
+                        session.pointee.windows.isStored
+                    else { return store(command, tenant, origin) }
+                    putIntoOutbox(
+                        command.outboxEntry, packetID: packet.packetID, isRedelivery: packet.dup,
+                        serial: serial, session)
+                }
+            }
+        }
+    }
+
+    /// Refuses the message unless its tenant has room.
+    func admitsDelayed(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin)
+        -> Bool
+    {
+        if sendBuffer.versions.active < .budgets {
+            dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
+        } else if nodeLoad.isDiskFull {
+            dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)
+        } else if insertTerms(tenant).tenantLevel != .withinLimit {
+            dropDelayed(command.envelope, tenant, .queueBudget, backlogAllowance(tenant).cause)
+        } else {
+            return true
+        }
+        finish(origin, .refused(.quotaExceeded))
+        return false
+    }
+
+    func store(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin) {
+        let weight = 1 + command.envelope.count / WorkerLimits.storedBytesPerEntry
+        let charge = chargeStored(weight, to: tenant)
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(command.shard), .delay(command, tenant, origin, charge),
+            InboxCommand.delay(command).encode)
+        if !isAccepted { delayStored(command, tenant, origin, charge, .unavailable, nil) }
+    }
+
+    func delayStored(
+        _ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin,
+        _ charge: WindowCharge,
+        _ completion: CompletionStatus, _ status: InboxStatus?
+    ) {
+        var charge = charge
+        fanOuts.stored.windows.release(&charge)
+        if completion == .unknown { return finish(origin, .unknown) }
+        guard completion == .done else {
+            if !origin.isStored {
+                dropDelayed(command.envelope, tenant, .storeError, DropReason.storeError.cause)
+            }
+            return finish(origin, .refused(.implementationSpecificError))
+        }
+        if status == .ok { return finish(origin, .success) }
+        dropDelayed(command.envelope, tenant, .overflow, .delayedShardFull)
+        finish(origin, origin.isStored ? .queueFull : .refused(.quotaExceeded))
+    }
+
+    func dropDelayed(
+        _ envelope: [UInt8], _ tenant: TenantSlot, _ reason: DropReason, _ cause: EventCause
+    ) {
+        envelope[MessageEnvelope(envelope).recordOffset...].withUnsafeBytes {
+            dropBeforeReceivers(reason, Message(record: $0, tenant: tenant), 1, because: cause)
+        }
+    }
+}

@@ -1,0 +1,95 @@
+import ArgumentParser
+import JSONCoding
+
+/// `apus ctl groups`.
+struct GroupsCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "groups", abstract: "Declare how shared groups divide and keep messages.",
+        subcommands: [Define.self, List.self, Show.self, Delete.self])
+
+    /// The group that a subcommand is about.
+    struct Target: ParsableArguments {
+        @Argument(help: "The NAME in $share/NAME/FILTER.") var name: String
+        @OptionGroup var tenant: TenantOption
+
+        var path: APIPath { tenant.add(to: APIPath("groups", name)) }
+    }
+
+    /// `apus ctl groups set`.
+    struct Define: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set", abstract: "Declare a group, or change the given parts of it.")
+
+        @OptionGroup var target: Target
+        @Option(help: "The FILTER in $share/NAME/FILTER.") var filter: String?
+        @Option(help: "balanced, publisher, topic, topic[N] or single.") var strategy: String?
+        @Flag(inversion: .prefixedNo, help: "Collect messages while the group has no member.")
+        var keepWithoutMembers: Bool?
+        @Option(help: "How long a message may wait, such as 7d, or none.") var maxAge: String?
+        @Option(help: "How much may wait, such as 10GiB, or none.") var queueBytes: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let before = try api.current(target.path)
+            let old = before?["definition"]
+            let body = JSONValue.fields([
+                "filter": filter.json ?? old?["filter"],
+                "strategy": strategy.json ?? old?["strategy"],
+                "keepWithoutMembers": keepWithoutMembers.map(JSONValue.flag)
+                    ?? old?["keepWithoutMembers"],
+                "maxAge": maxAge == "none" ? nil : maxAge.json ?? old?["maxAge"],
+                "queueBytes": queueBytes == "none" ? nil : queueBytes.json ?? old?["queueBytes"],
+            ])
+            let stored = try api.send(.put, target.path, body: body)
+            return .state(
+                "The group \(stored.cell("subscription"))", is: "declared",
+                already: stored.agrees(with: before, in: "revision"), json: stored)
+        }
+    }
+
+    /// `apus ctl groups list`.
+    struct List: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List all groups with their strategy and backlog.")
+
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var page: PageOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try page.list(
+                api, tenant.add(to: APIPath("groups")),
+                [
+                    "GROUP": "name", "STRATEGY": "strategy", "MEMBERS": "members",
+                    "ONLINE": "onlineMembers", "QUEUED": "queuedMessages",
+                ])
+        }
+    }
+
+    /// `apus ctl groups show`.
+    struct Show: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Show a declaration.")
+
+        @OptionGroup var target: Target
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let group = try api.send(.get, target.path)
+            return CtlReport(json: group, text: group.details(without: []))
+        }
+    }
+
+    /// `apus ctl groups delete`.
+    struct Delete: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Make a group ordinary again. Without members, it loses its messages.")
+
+        @OptionGroup var target: Target
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try api.send(.delete, target.path)
+            return .done("deleted", "The declaration of \(target.name)")
+        }
+    }
+}

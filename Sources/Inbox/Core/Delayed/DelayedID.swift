@@ -1,0 +1,44 @@
+import Base
+
+/// Identifies a delayed message within its shard. IDs are in the order of publishing.
+package struct DelayedID: Comparable, Sendable {
+    /// In milliseconds of range time.
+    package let dueAt: UInt64
+    package let number: UInt64
+
+    package init(dueAt: UInt64, number: UInt64) { (self.dueAt, self.number) = (dueAt, number) }
+
+    package static func < (left: Self, right: Self) -> Bool {
+        (left.dueAt, left.number) < (right.dueAt, right.number)
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: dueAt)
+        writer.append(bigEndian: number)
+    }
+
+    init(_ fields: inout FieldReader) { self.init(dueAt: fields.u64(), number: fields.u64()) }
+}
+
+/// The records among which a tenant's delayed messages are divided by topic. Their number and names
+/// are part of the storage format, from `ClusterVersion.budgets` on.
+package enum DelayedShards {
+    package static let count = 16
+    package static let messagesMax = 1 << 20
+    /// Due messages enter a shard's outbox only while it has fewer entries.
+    static let outboxMax = 64
+    /// What one query returns, besides its first message, and how many entries it examines.
+    static let pageBytes = 256 << 10
+    static let scannedMax = 65_536
+    private static let prefix = InboxKeys.publisherID(Array("delayed-".utf8))
+
+    package static func name(_ shard: Int, of tenant: [UInt8]) -> SessionName {
+        SessionName(tenant: tenant, clientID: prefix + String(shard).utf8)
+    }
+
+    package static func matches(_ id: some Collection<UInt8>) -> Bool {
+        id.first == 0 && id.starts(with: prefix)
+    }
+    package static func hash(of topic: [UInt8]) -> UInt32 { UInt32(BucketHash.hash(topic) >> 32) }
+    package static func shard(of topicHash: UInt32) -> Int { Int(topicHash) % count }
+}

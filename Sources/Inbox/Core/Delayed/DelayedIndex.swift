@@ -1,0 +1,70 @@
+/// The delayed messages of one shard, in the order in which they are due. Each takes 24 bytes; the
+/// message itself is only in the storage engine.
+///
+/// Owned by the shard's record, and bounded by `DelayedShards.messagesMax`. No chunk is empty.
+final class DelayedIndex {
+    struct Entry {
+        let id: DelayedID
+        let byteCount: UInt32
+        let topicHash: UInt32
+
+        /// What it counts in its tenant's storage.
+        var cost: Int { Int(byteCount) + InboxLimits.sharedEntryBytes }
+    }
+
+    private static var chunkMax: Int { 256 }
+
+    private var chunks: [[Entry]] = []
+    private(set) var count = 0
+    private(set) var cost = 0
+
+    var first: Entry? { chunks.first?.first }
+
+    func insert(_ entry: Entry) {
+        (count, cost) = (count + 1, cost + entry.cost)
+        guard !chunks.isEmpty else { return chunks = [[entry]] }
+        let at = chunk(for: entry.id)
+        chunks[at].insert(entry, at: chunks[at].lastIndex { $0.id < entry.id }.map { $0 + 1 } ?? 0)
+        guard chunks[at].count == Self.chunkMax else { return }
+        let (full, half) = (chunks[at], Self.chunkMax / 2)
+        chunks[at...at] = [Array(full[..<half]), Array(full[half...])]
+    }
+
+    func remove(_ id: DelayedID) -> Entry? {
+        let at = chunk(for: id)
+        guard !chunks.isEmpty, let position = chunks[at].firstIndex(where: { $0.id == id }) else {
+            return nil
+        }
+        let entry = chunks[at].remove(at: position)
+        if chunks[at].isEmpty { chunks.remove(at: at) }
+        (count, cost) = (count - 1, cost - entry.cost)
+        return entry
+    }
+
+    /// The entries that a query wants, and where the next query begins if more may follow.
+    func page(_ query: DelayedQuery) -> (entries: [Entry], next: DelayedID?) {
+        var (found, bytes, scanned) = ([Entry](), 0, 0)
+        for entry in chunks[chunk(for: query.first)...].joined() where entry.id >= query.first {
+            guard found.count < query.limit, bytes < DelayedShards.pageBytes,
+                scanned < DelayedShards.scannedMax
+            else {
+                return (found, entry.id)
+            }
+            scanned += 1
+            guard query.topicHash ?? entry.topicHash == entry.topicHash else { continue }
+            found.append(entry)
+            bytes += entry.cost
+        }
+        return (found, nil)
+    }
+
+    /// The last chunk that begins at or before the ID, or else the first.
+    private func chunk(for id: DelayedID) -> Int {
+        var (low, high) = (0, chunks.count - 1)
+        while low < high {
+            let middle = (low + high + 1) / 2
+            if chunks[middle][0].id <= id { low = middle } else { high = middle - 1 }
+        }
+        return low
+    }
+}

@@ -1,0 +1,49 @@
+import Base
+
+/// The replicated state of a declared group, besides its queue. Owned by the group's record.
+final class DeclaredGroup {
+    private static var barriersMax: Int { 64 }
+
+    private(set) var declaration = GroupDeclaration(revision: 0)
+    /// The first sequence after each change of the strategy. The keys on either side cannot be
+    /// compared, so such an entry waits until the earlier ones are acknowledged.
+    private(set) var barriers: [UInt64] = []
+    /// Until then, a withdrawn declaration refuses a late command that would renew it.
+    private(set) var removalTime = UInt64.max
+
+    init() {}
+
+    func replace(with new: GroupDeclaration, nextSequence: UInt64, at time: WallTime) {
+        if new.strategy != declaration.strategy, barriers.last != nextSequence {
+            barriers = barriers.suffix(Self.barriersMax - 1) + [nextSequence]
+        }
+        declaration = new
+        removalTime =
+            new.isWithdrawn ? time.milliseconds + StreamLimits.tombstoneMilliseconds : .max
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        declaration.encode(into: &writer)
+        writer.append(bigEndian: removalTime)
+        writer.append(list16: barriers) { $0.append(bigEndian: $1) }
+    }
+
+    init(_ row: inout FieldReader) {
+        (declaration, removalTime, barriers) = (
+            GroupDeclaration(&row), row.u64(), row.list16 { $0.u64() }
+        )
+    }
+}
+
+extension Session {
+    /// Nil unless the record is a declared group.
+    var declaration: GroupDeclaration? {
+        guard let declaration = extras?.declared?.declaration, !declaration.isWithdrawn else {
+            return nil
+        }
+        return declaration
+    }
+
+    /// Whether a group's messages must never be at two members at once.
+    var hasKeys: Bool { extras?.declared?.barriers.isEmpty == false }
+}

@@ -1,0 +1,55 @@
+import Base
+import KV
+
+/// Declares shared groups. A declared group has a route of its own among those of its members. That
+/// route makes publishers send every message to the group's queue, and exists without members.
+extension InboxMachine {
+    func declareGroup(
+        _ name: SessionName, _ new: GroupDeclaration, _ position: ApplyPosition,
+        _ output: MachineOutput
+    ) {
+        guard version >= .budgets, name.clientID.starts(with: "\0$share/".utf8) else {
+            return output.result.append(status: .malformed)
+        }
+        output.result.append(status: .ok)
+        let known = find(name)
+        let declared = (known < 0 ? nil : extras(known).declared) ?? DeclaredGroup()
+        guard new.revision > declared.declaration.revision,
+            known < 0 || extras(known).intents.isEmpty
+        else { return }
+        let index = openGroup(name, position)
+        declared.replace(with: new, nextSequence: sessions[index].pointee.nextSequence, at: time)
+        extras(index).declared = declared
+        beginKey(index, .declaration)
+        beginValue()
+        declared.encode(into: &value)
+        put(output)
+        setFilters(
+            new.isWithdrawn ? [] : [Array(name.clientID.dropFirst())],
+            options: new.keepsWithoutMembers ? 1 : 0,
+            of: index, removesOthers: true, output)
+        putMeta(index, output)
+        putCounters(index, output)
+        schedule(index)
+        if extras(index).members.isEmpty { lastMemberLeft(index, position, output) }
+    }
+
+    func removeWithdrawnDeclaration(_ index: Int32, _ output: MachineOutput) {
+        guard sessions[index].pointee.extras?.declared?.removalTime ?? .max <= time.milliseconds
+        else { return }
+        beginKey(index, .declaration)
+        delete(output)
+        extras(index).declared = nil
+    }
+
+    func declaration(of name: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
+        let index = find(name)
+        let extras = index < 0 ? nil : sessions[index].pointee.extras
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            writer.append(
+                bigEndian: extras?.intents.isEmpty == true
+                    ? extras?.declared?.declaration.revision ?? 0 : 0)
+        }
+    }
+}

@@ -1,0 +1,27 @@
+import MQTT
+import Policy
+
+/// Reads the JSON form of a declared group, by the same rules as that of a sink.
+extension StoredGroup {
+    package init(_ name: String, in tenant: TenantName, json: [UInt8]) throws(DefinitionError) {
+        let reader = try DefinitionReader(
+            name: name, json: json,
+            fields: ["filter", "strategy", "keepWithoutMembers", "maxAge", "queueBytes"])
+        self.init(
+            name, in: tenant,
+            filter: try reader.required("filter", example: "jobs/#", TopicText.filter))
+        strategy = try reader.value("strategy", Self.strategy) ?? .balanced
+        keepsWithoutMembers = try reader.flag("keepWithoutMembers") ?? false
+        age = try reader.duration("maxAge", in: .seconds(1) ... .seconds(36_500 * 86_400)) ?? .zero
+        queueBytes = try reader.size("queueBytes", in: 1 << 10...1 << 40) ?? 0
+    }
+
+    private static func strategy(_ text: String) throws(DefinitionError) -> GroupStrategy {
+        guard let strategy = GroupStrategy(text) else {
+            throw DefinitionError(
+                "is not known",
+                "write balanced, publisher, topic, single, or a level such as topic[1]")
+        }
+        return strategy
+    }
+}

@@ -1,0 +1,19 @@
+import Policy
+import SinkRuntime
+import Testing
+
+@Suite("The quota of streams")
+struct StreamQuotaTests {
+    @Test("[setting TotalStreamBytes] a tenant's definitions count together, and may always shrink")
+    func tenant() throws {
+        let quota = StreamQuota(clusterBytes: 8 << 30, tenantBytes: 1 << 30)
+        let streams = ["a", "b"].map { StoredStream($0, in: .standard, number: 1, topics: ["#"]) }
+        try quota.check(streams[0], replacing: nil, among: [])
+        #expect(throws: SinkError.self) {
+            try quota.check(streams[1], replacing: nil, among: [streams[0]])
+        }
+        var smaller = streams[1]
+        smaller.bytes /= 2
+        try quota.check(smaller, replacing: streams[1], among: streams)
+    }
+}
