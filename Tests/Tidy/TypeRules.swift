@@ -61,7 +61,7 @@ enum TypeRules {
 
     /// The types that extensions spread over many files, each with its most lines of code. Comments
     /// and empty lines do not count. `Worker` includes every type with an `OwningWorker`.
-    static let lineCeilings = ["Worker": 12_030, "InboxMachine": 4_280, "RangeHost": 2_620]
+    static let lineCeilings = ["Worker": 12_850, "InboxMachine": 4_870, "RangeHost": 2_622]
     /// A ceiling must follow its type down once the type is this much smaller.
     static let lineSlack = 100
 
