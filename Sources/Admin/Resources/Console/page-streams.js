@@ -81,7 +81,8 @@ function overview(stream) {
  * @param {Stream} [old]
  */
 function askForStream(tenant, old) {
-  const { topics = [], keep = { age: "7d", bytes: "1GiB" } } = old?.definition ?? {};
+  const topics = old?.definition.topics ?? [];
+  const keep = old?.definition.keep ?? { age: "7d", bytes: "1GiB" };
   openDialog({ title: old ? `Edit ${old.name}` : "Add a stream", action: "Save" }, [
     !old && [input("Name", "name", { required: true }), tenantInput(tenant)],
     input("Topic filters", "topics", { value: topics.join(", "), required: true },

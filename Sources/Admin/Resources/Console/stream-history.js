@@ -10,7 +10,9 @@ import { pagedTable } from "./table.js";
 import { TimeChart } from "./time-chart.js";
 import { card, errorNotice, link, notice, stack } from "./widgets.js";
 
-const spans = ["5m", "1h", "24h", "7d"];
+/** @type {Record<string, string>} the length of a step in each period */
+const steps = { "5m": "500ms", "1h": "5s", "24h": "2m", "7d": "15m" };
+const spans = Object.keys(steps);
 
 /** @param {string} name */
 export const streamPath = (name) => `/streams/${segment(name)}`;
@@ -55,8 +57,8 @@ function seriesChart(name, query, signal) {
   async function draw() {
     const own = ++lastRequest;
     try {
-      const { items, cursor } =
-        await get(`${streamPath(name)}/series`, { ...query, field: chooser.value, start });
+      const { items, cursor } = await get(`${streamPath(name)}/series`,
+        { ...query, field: chooser.value, start, step: steps[start] });
       if (own !== lastRequest || signal.aborted) return;
       canvas.hidden = items.length === 0;
       fill(note, cursor ? notice("warn", "This shows only the start. Choose a shorter period.")
