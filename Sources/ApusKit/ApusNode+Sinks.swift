@@ -44,7 +44,7 @@ extension ApusNode {
                 switch error.kind {
                 case .unavailable, .conflict: .unavailable
                 case .unknown: .outcomeUnknown
-                case .definitionInvalid, .notFinalized: .configuration
+                case .definitionInvalid, .queryInvalid, .notFinalized: .configuration
                 case .notFound, .conditionFailed, .notEmpty, .quotaExceeded: .refused
                 }
             throw Failure(kind, error.description)

@@ -144,13 +144,17 @@ struct StreamsCommand: ParsableCommand {
             ])
             let response = try api.send(.get, path)
             let columns: CtlReport.Columns = [
-                "TIME": "time", "COUNT": "count", "MIN": "min", "MEAN": "mean", "MAX": "max",
+                "TIME": "startsAt", "COUNT": "count", "MIN": "min", "MEAN": "mean",
+                "MAX": "max", "SUM": "sum",
             ]
+            let steps = try response.items("items").map {
+                $0.adding(["startsAt": $0["time"] ?? .null])
+            }
             let more = response["cursor"]?.text.map {
                 "The search has not finished: continue with --cursor=\($0)"
             }
             return CtlReport(
-                json: response, text: CtlReport.table(try response.items("items"), columns),
+                json: response, text: CtlReport.table(steps, columns),
                 notes: [more, response["gap"] == .flag(true) ? PageOptions.gapWarning : nil]
                     .compactMap { $0 })
         }

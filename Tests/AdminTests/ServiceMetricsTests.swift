@@ -42,6 +42,11 @@ struct ServiceMetricsTests {
         #expect(ServiceMetric.Slot.allCases.map { MetricID($0).rawValue } == [79, 80, 81, 82])
     }
 
+    @Test("the last metric of release 0.5.0 keeps its position, so none was inserted before it")
+    func releasedPositions() {
+        #expect(MetricID.storeNodes.rawValue == 118)
+    }
+
     @Test(
         "a service cannot take the name of a built-in series",
         arguments: ["connections", "memory_bytes", "build_info", "fsync_duration_seconds_sum"])

@@ -41,14 +41,14 @@ def latency(node, percent, *topics, **options):
 
 
 def measure_reading(node):
-    for name, words in (("clean", "-q 1"), ("persistent", "-q 1 --persistent")):
+    for name, words in (("clean", "-c 1 -q 1"), ("persistent", "-c 1 -q 1 --persistent")):
         with replays(node, words):
             print(f"Replay, {name}: {replay_rate(node):,.0f}/s")
     times = [milliseconds(lambda n=n: node.api("GET", f"/streams/s/messages?filter=d/{n}&limit=500")) for n in range(9)]
     print(f"All messages of one key: {times[0]:.0f} ms at first, median {percentile(times, 50):.0f} ms")
     print(f"Live p50: {latency(node, 50, '$stream/s/d/x', 'd/x')}; plain: {latency(node, 50, 'd/x', 'd/x')}")
     print(f"Another tenant's p99: {latency(node, 99, **QUIET)}")
-    with replays(node, "-q 1 --subscribers 100"):
+    with replays(node, "-c 100 -q 1"):
         print(f"During 100 replays: {latency(node, 99, **QUIET)}, at {replay_rate(node):,.0f}/s")
 
 

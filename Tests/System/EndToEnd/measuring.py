@@ -26,7 +26,7 @@ def memory_bytes(node):
 def publish(node, topic, count, more=""):
     """Publishes messages of 256 B at QoS 1, and returns the node's CPU time for each, in microseconds."""
     before = cpu_seconds(node)
-    words = f"pub -t {topic} --publishers 10 -q 1 -s 256 -L {count} --duration 20m {more}"
+    words = f"pub -t {topic} -c 10 -I 0 -q 1 -s 256 -L {count} --duration 20m {more}"
     subprocess.run(perf(node, words), check=True)
     return (cpu_seconds(node) - before) / count * 1e6
 

@@ -101,7 +101,9 @@ class ReplayTests(StreamTest):
         self.publish("small/a", ["0" * 2000] * 100)
         reader = self.replay("$replay/small/after=0-1/+/#")
         self.assertEqual(["-gap/" in reader.receive().topic for _ in range(2)], [True, False])
-        self.assertTrue(self.get("small/messages", start="after=0-1").json["gap"])
+        for order in ("oldest", "newest"):
+            self.assertTrue(self.get("small/messages", start="after=0-1", order=order).json["gap"])
+            self.assertFalse(self.get("small/messages", start="after=0-90", order=order).json["gap"])
         wait_until(lambda: "STREAM_GAP" in self.node.log)
 
     def test_deleting_a_stream_disconnects_its_readers(self):
@@ -112,6 +114,8 @@ class ReplayTests(StreamTest):
         self.assertEqual([reader.wait_closed() for reader in readers], [0x83, 0x83])
         self.define("gone")
         self.assertEqual(self.get("gone/messages").json["items"], [])
+        self.publish("gone/a", [1, 2])
+        self.assertRegex(self.replay("$replay/gone/after=0-1-1000/+/#").receive().topic, r"/0-1-\d+-gap/")
 
     def test_rules_apply_to_the_stream_and_to_each_topic(self):
         self.define("rules")
@@ -160,6 +164,14 @@ class ReplayTests(StreamTest):
         self.publish("past/a", range(50, 60))
         wait_until(lambda: ("past/a", "59") in web.messages())
         self.assertEqual([int(payload) for _, payload in web.messages()], list(range(10, 60)))
+
+    def test_a_sink_counts_the_messages_that_were_trimmed_before_it(self):
+        self.define("lost")
+        self.publish("lost/a", range(10))
+        self.node.api("POST", "/streams/lost/purge", {"before": "now"})
+        sink = {"from": {"stream": "lost", "start": "after=0-3"}, "republish": {"topic": "copy"}}
+        self.assertEqual(self.node.api("PUT", "/sinks/behind", sink).status, 201)
+        wait_until(lambda: self.node.api("GET", "/sinks/behind").json["dropped"] == 7)
 
     def test_a_backup_has_the_history(self):
         self.define("saved")

@@ -56,7 +56,8 @@ package struct GroupJoinCommand: Equatable, Sendable {
         group = SessionName(&fields)
         member = fields.bytes16()
         limits = QueueLimits(&fields)
-        isSole = fields.remaining > 0 && fields.flag()
+        isSole = fields.remaining > 0
+        if isSole, !fields.flag() { fields.fail() }
     }
 }
 

@@ -25,6 +25,7 @@ package struct StreamCursor: Equatable, Sendable {
         (self.layout, offsets) = (layout, ends)
         switch start {
         case .earliest: offsets = ends.map { _ in 0 }
+        case .afterDeleted: (offsets, gaps) = (ends.map { _ in 0 }, .max)
         case .latest: break
         case .since(let time): search = .since(time)
         case .last(let count): search = .last(count)

@@ -8,13 +8,15 @@ package enum StreamStart: Equatable, Sendable {
     case last(Int)
     /// After these offsets, by partition. Other partitions begin at their oldest message.
     case after([Int: UInt64])
+    /// After a position in an earlier stream of this name: at the oldest messages, with a gap.
+    case afterDeleted
 
     package static let forms =
-        "earliest, latest, since=15m, since=2026-12-27T09:30:00Z, last=1 to "
+        "earliest, latest, since=15m, since=2026-12-27T09:30:00Z (past), last=1 to "
         + "last=\(StreamLimits.lastMax), or after=0-4711"
 
     /// `time` converts the value of `since`.
-    package init?(_ text: String, time: (String) -> WallTime?) {
+    package init?(_ text: String, createdAt: WallTime, time: (String) -> WallTime?) {
         let value = String(text.drop { $0 != "=" }.dropFirst())
         if text == "earliest" || text == "latest" {
             self = text == "latest" ? .latest : .earliest
@@ -24,14 +26,14 @@ package enum StreamStart: Equatable, Sendable {
             (1...StreamLimits.lastMax).contains(count)
         {
             self = .last(count)
-        } else if text.hasPrefix("after="), let offsets = Self.offsets(in: value) {
-            self = .after(offsets)
+        } else if text.hasPrefix("after="), let start = Self.positions(in: value, createdAt) {
+            self = start
         } else {
             return nil
         }
     }
 
-    private static func offsets(in text: String) -> [Int: UInt64]? {
+    private static func positions(in text: String, _ createdAt: WallTime) -> StreamStart? {
         var offsets: [Int: UInt64] = [:]
         for position in text.split(separator: ",", omittingEmptySubsequences: false) {
             var parts = position.split(separator: "-", omittingEmptySubsequences: false)
@@ -40,7 +42,11 @@ package enum StreamStart: Equatable, Sendable {
             guard numbers.count == parts.count, (2...3).contains(numbers.count),
                 offsets.updateValue(UInt64(numbers[1]), forKey: numbers[0]) == nil
             else { return nil }
+            // The clock of a node's messages may be a little behind.
+            if numbers.count == 3, UInt64(numbers[2]) + 200 < createdAt.milliseconds {
+                return .afterDeleted
+            }
         }
-        return offsets
+        return .after(offsets)
     }
 }

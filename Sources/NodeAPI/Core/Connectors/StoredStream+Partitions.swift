@@ -49,7 +49,10 @@ extension WallTime {
 }
 
 extension StreamStart {
-    package init?(_ text: String, now: WallTime) {
-        self.init(text) { WallTime(moment: $0, now: now) }
+    /// A client's clock may be a minute ahead.
+    package init?(_ text: String, in stream: StoredStream, now: WallTime) {
+        self.init(text, createdAt: stream.createdAt) {
+            WallTime(moment: $0, now: now).flatMap { $0 <= now.advanced(bySeconds: 60) ? $0 : nil }
+        }
     }
 }

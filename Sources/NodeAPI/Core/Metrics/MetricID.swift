@@ -9,7 +9,6 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case packetsIn, packetsOut, badPackets, publishesIn, publishesOut, publishBytesOut
     case unmatched, queued, parked, parkedBytes, strayAcknowledgements
     case deliveriesSent, deliveriesReceived, deliveriesLost, publishesStale, groupPushes
-    case streamReaders, streamMessages, streamGaps
     // Ranges.
     case storedMessages, storedMessageBytes
     case rangesLed, rangeTerms, rangesWithoutLeader, retainedTopics, retainedBytes, retainedSet
@@ -43,7 +42,7 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     // The node.
     case loops, memoryUsed, memoryLimit, queuedBytes
     // TLS.
-    case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting, tlsCompactConnections
+    case tlsHandshakes, tlsResumptions, tlsHandshakesWaiting
     // Replica verification.
     case verifications, verificationsIncomplete, verificationsUnresolved
     case replicasDiverged, replicasDamaged, damagedStateKept
@@ -53,6 +52,10 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case memoryBuffered, memoryBufferBudget, queueBudgetUsed, queueBudget, rangesUsed
     // The machine.
     case clockJumps, clockSkew, diskSlow
+    // Compact TLS.
+    case tlsCompactConnections
+    // Streams.
+    case streamReaders, streamMessages, streamGaps
 }
 
 /// The name, help text and aggregation rule of a metric.

@@ -4,7 +4,8 @@ import Base
 ///
 /// ```
 ///   value:  number u64 | age in milliseconds u64 | bytes u64 | partitions u8
-///           | key level u8 (255 for the topic) | is deleted u8 | filters, separated by 0
+///           | key level u8 (255 for the topic) | is deleted u8 | created at u64
+///           | filters, separated by 0
 /// ```
 package struct StoredStream: StoredRecord {
     package static let kind = StoredKind.stream
@@ -21,6 +22,7 @@ package struct StoredStream: StoredRecord {
     /// A random number that distinguishes the partitions from those of earlier streams of this
     /// name.
     package var number: UInt64
+    package var createdAt = WallTime.zero
     package var topics: [String]
     /// The topic level that is the key, or nil for the whole topic.
     package var keyLevel: Int?
@@ -49,15 +51,17 @@ package struct StoredStream: StoredRecord {
     package var value: [UInt8] {
         let sizes = [number, ageMilliseconds, UInt64(bytes)].flatMap(\.bigEndianBytes)
         let form: [UInt8] = [UInt8(partitions), UInt8(keyLevel ?? 255), isDeleted ? 1 : 0]
-        return sizes + form + topics.joined(separator: "\0").utf8
+        let head = sizes + form + createdAt.milliseconds.bigEndianBytes
+        return head + topics.joined(separator: "\0").utf8
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
-        guard let tenant = key.tenant, value.count > 27 else { return nil }
+        guard let tenant = key.tenant, value.count > 35 else { return nil }
         self.init(
             String(decoding: key.name, as: UTF8.self), in: tenant,
             number: UInt64(bigEndianBytes: value[...]),
-            topics: value[27...].split(separator: 0).map { String(decoding: $0, as: UTF8.self) })
+            topics: value[35...].split(separator: 0).map { String(decoding: $0, as: UTF8.self) })
+        createdAt = WallTime(milliseconds: UInt64(bigEndianBytes: value[27...]))
         age = .milliseconds(UInt64(bigEndianBytes: value[8...]))
         bytes = Int(clamping: UInt64(bigEndianBytes: value[16...]))
         (partitions, keyLevel, isDeleted) = (

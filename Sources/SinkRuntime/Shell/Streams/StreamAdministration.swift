@@ -42,6 +42,7 @@ package struct StreamAdministration {
         let (old, new, revision) = try update(wanted, if: condition) { old, all throws(SinkError) in
             var new = wanted
             new.number = old?.number ?? wanted.number
+            new.createdAt = old?.createdAt ?? channel.wallTime
             try quota.check(new, replacing: old, among: all.streams().map(\.record))
             return new
         }

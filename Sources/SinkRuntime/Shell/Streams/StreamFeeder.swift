@@ -47,7 +47,7 @@ final class StreamFeeder {
                 .definitionInvalid,
                 "from.stream: tenant '\(sink.tenant)' has no stream '\(name)'; create it first")
         }
-        guard let start = StreamStart(sink.source?.start ?? "", now: channel.wallTime),
+        guard let start = StreamStart(sink.source?.start ?? "", in: record, now: channel.wallTime),
             let cursor = StreamCursor(
                 record.layout, at: start, ends: try StreamPartitions(record, channel).ends())
         else {
@@ -122,7 +122,8 @@ final class StreamFeeder {
             options: DeliveryOptions(qos: 1))
         let (terms, origin) = (InsertTerms(limits: run.definition.queueLimits), run.record.origin)
         var messages: [InsertCommand.Message] = []
-        let isNewGap = state.reader.receive(try state.partitions.read(read)) { item in
+        let page = try state.partitions.read(read)
+        let isNewGap = state.reader.receive(page) { item in
             let topic = UnsafeRawBufferPointer(rebasing: item.record[item.view.topic.range])
             guard !item.record[item.view.clientID.range].elementsEqual(origin),
                 filters.count <= 1
@@ -133,11 +134,7 @@ final class StreamFeeder {
             messages.append(.init(record: Array(item.record), terms: terms, receivers: [receiver]))
             return .taken
         }
-        if isNewGap {
-            run.queue.countDropped(
-                1, .expired, "STREAM_GAP: the stream has trimmed messages before the sink read them"
-            )
-        }
+        if isNewGap { countGap(from: read.offset, to: page.items.first?.offset ?? page.next) }
         guard state.reader.cursor != state.stored else { return }
         let insert = InboxCommand.insert(
             InsertCommand(tenant: sink.tenant.bytes, messages: messages))
@@ -145,5 +142,16 @@ final class StreamFeeder {
             .advance(from: state.stored, insert: insert.encoded), state.reader.cursor, run.queue,
             run.epoch)
         if state.stored != state.reader.cursor { state.reader.rewind(to: state.stored) }
+    }
+
+    /// A gap counts as one message if it is not known how many were for this sink.
+    private func countGap(from start: UInt64, to end: UInt64) {
+        let isKnown = filters.isEmpty && start > 0 && start < end && start >> 48 == end >> 48
+        var counts = SinkCounts()
+        counts.expired = isKnown ? Int(end - start) : 1
+        run.monitor.add(counts)
+        run.queue.countDropped(
+            counts.expired, .expired,
+            "STREAM_GAP: the stream has trimmed messages before the sink read them")
     }
 }

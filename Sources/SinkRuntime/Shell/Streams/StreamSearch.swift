@@ -64,8 +64,8 @@ package struct StreamSearch {
     private mutating func begin(only partition: Int?) throws(SinkError) {
         let now = partitions.channel.wallTime
         guard
-            let start = StreamStart(query.start, now: now)
-                ?? StreamStart("since=" + query.start, now: now)
+            let start = StreamStart(query.start, in: partitions.record, now: now)
+                ?? StreamStart("since=" + query.start, in: partitions.record, now: now)
         else {
             throw SinkError(.queryInvalid, "'start' must be " + StreamStart.forms)
         }
@@ -138,6 +138,12 @@ package struct StreamSearch {
         if tag == nil { read.bytesMax /= (lanes.count + 3) / 4 }
         let page = try partitions.read(read)
         hasGap = hasGap || page.hasGap
+        if query.isNewestFirst {
+            // A restore or recovery changes the upper bits of the offsets.
+            let reached = max(page.next, span.lowerBound)
+            let isTrimmed = page.isLast && span.lowerBound > 0 && reached > span.lowerBound
+            hasGap = hasGap || isTrimmed || reached >> 48 != span.upperBound >> 48
+        }
         lanes[number].page =
             page.items.filter { span.contains($0.offset) }.compactMap { offset, range in
                 page.bytes[range].withUnsafeBytes { SinkMessage(record: RawSpan(_unsafeBytes: $0)) }

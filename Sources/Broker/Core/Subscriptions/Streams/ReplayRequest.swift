@@ -37,7 +37,7 @@ final class ReplayRequest {
         let microseconds = filter.start == nil ? offset.flatMap { UInt64($0) } : nil
         guard
             let start = microseconds.map({ .since(WallTime(milliseconds: $0 / 1_000)) })
-                ?? StreamStart(filter.start ?? offset ?? "latest", now: now)
+                ?? StreamStart(filter.start ?? offset ?? "latest", in: stream, now: now)
         else { throw Refusal(text: "the start must be " + StreamStart.forms) }
         (self.filter, self.start, layout) = (filter, start, stream.layout)
         ends = Array(repeating: .max, count: stream.partitions)
