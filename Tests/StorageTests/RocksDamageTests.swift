@@ -23,6 +23,13 @@ struct RocksDamageTests {
         return states
     }
 
+    @Test("rows that are far apart are looked up, and not reached by stepping")
+    func sparseRows() {
+        let prefix = [UInt8](repeating: 0, count: 10)
+        #expect(RocksStateStore.areSequential((0..<20).map { prefix + [0, $0] }))
+        #expect(!RocksStateStore.areSequential((0..<20).map { prefix + [$0, 0] }))
+    }
+
     @Test("a bit flip in any file causes an error or is harmless", arguments: Seed.series(2))
     func flippedBits(seed: Seed) throws {
         let directory = try TemporaryDirectory()

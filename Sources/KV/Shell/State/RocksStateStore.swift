@@ -131,12 +131,14 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     }
 
     /// Whether the keys are ascending and differ only in their last eight bytes, as the keys of one
-    /// queue do.
-    private static func areSequential(_ keys: [[UInt8]]) -> Bool {
+    /// queue do, and are close enough that stepping over the rows between them pays.
+    package static func areSequential(_ keys: [[UInt8]]) -> Bool {
         guard keys.count >= 8, let first = keys.first, let last = keys.last,
             first.count == last.count, first.count > 8, first.dropLast(8) == last.dropLast(8)
         else { return false }
-        return zip(keys, keys.dropFirst()).allSatisfy { KeyOrder.compare($0, $1) < 0 }
+        func number(_ key: [UInt8]) -> UInt64 { key.suffix(8).reduce(0) { $0 << 8 | UInt64($1) } }
+        return number(last) &- number(first) < 6 * UInt64(keys.count)
+            && zip(keys, keys.dropFirst()).allSatisfy { KeyOrder.compare($0, $1) < 0 }
     }
 
     /// Reads adjacent keys with one iterator pass, which takes a sixth of the time of separate
