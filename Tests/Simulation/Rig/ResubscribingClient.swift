@@ -138,8 +138,9 @@ package final class ResubscribingClient {
 
     /// The final check. Lists the session's subscriptions, then publishes messages to test them.
     package func beginVerifying(_ journal: inout Journal) {
-        guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {
-            return journal.fail("\(client.clientID): listing its subscriptions failed")
+        let response = admin.ask(.subscriptions(name, skip: 0))
+        guard case .subscriptionPage(let page, _) = response else {
+            return journal.fail("\(client.clientID): listing subscriptions gave \(response as Any)")
         }
         let found = page.map { String(decoding: $0.filter, as: UTF8.self) }
         if Set(found) != Set(wanted) {

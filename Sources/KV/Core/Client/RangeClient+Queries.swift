@@ -83,6 +83,8 @@ extension RangeClient {
             return
         }
         queries.update(request) {
+            // After silence the search for the leader starts anew, and follows hints without delay.
+            if $0.attempts > 0 { $0.refusals = 0 }
             $0.attempts += 1
             $0.retryAt = now + backoff($0.attempts, refused: false)
         }
