@@ -85,7 +85,7 @@ extension NodeOptions {
             }
             peerDirectory.reportDisks(to: load)
         } failed: { error in
-            notice("gossip failed: \(error)")
+            notice("gossip failed: \(error); the node tries again every second")
         }
     }
 }

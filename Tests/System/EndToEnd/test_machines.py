@@ -2,6 +2,7 @@
 
 import datetime
 import shutil
+import socket
 import time
 import unittest
 
@@ -34,6 +35,18 @@ class MachineTest(unittest.TestCase):
         machine = Machine(self.cluster, faulty)
         faulty.restart()
         return healthy, faulty, machine
+
+
+class PortTests(MachineTest):
+    def test_gossip_begins_when_its_port_becomes_free(self):
+        first, _, late = self.cluster.start(3)
+        with socket.create_server(("127.0.0.1", 0)) as occupier:
+            late.options["listeners.gossip"] = f"127.0.0.1:{occupier.getsockname()[1]}"
+            late.restart()
+            self.assertIn("gossip failed", late.log)
+        with late.connect():
+            wait_until(lambda: any(one.get("clients") for one in first.api("GET", "/cluster/nodes").json["nodes"]),
+                       "the others learn of its client")
 
 
 class ClockTests(MachineTest):

@@ -67,6 +67,15 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
     }
 
+    /// The port may have been in use only briefly. Without gossip, the others doubt this node.
+    private func retryGossip() {
+        guard let part = gossipPart else { return }
+        gossip = try? Gossip(on: loop, part.options, tell: part.tell)
+        for other in nodeRegistryLinks.nodeRegistry.alive where other != node {
+            sendGossipAddress(to: other)
+        }
+    }
+
     package func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
         guard worker != .outside else { return }
         let sender = WorkerAddress(node: node, worker: worker)
@@ -115,6 +124,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     package func linkEvent(_ event: LinkEvent) {
         guard case .reachable(let other, _) = event else { return }
         machine.sendHealth(to: other)
+        sendGossipAddress(to: other)
+    }
+
+    private func sendGossipAddress(to other: NodeID) {
         guard let gossip else { return }
         // Front nodes that start together would find each other first, and then stop searching.
         if cluster?.options.front != nil, nodeRegistryLinks.nodeRegistry.isFront(other) { return }
@@ -139,7 +152,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
         }
-        if loop.now >= nextMetrics { publishMetrics() }
+        if loop.now >= nextMetrics {
+            publishMetrics()
+            if gossip == nil { retryGossip() }
+        }
         scheduleTick()
     }
 
