@@ -41,6 +41,8 @@ package final class LoadRun {
         options.tls.handshakesMax =
             plan.routes == nil
             ? max(plan.openingMax, 1) + 1 : Int(clamping: DescriptorLimit.raise())
+        // Otherwise a storm's handshakes would count in the latency of the connected clients.
+        options.tls.schedulesOutgoing = plan.routes != nil
         let payload = plan.groups.compactMap { $0.publishing?.payloadBytes }.max() ?? 0
         options.inputLimit = max(payload * 2, 0) + (1 << 20)
         loops = try LoopGroup(options: options, listeners: []) { loop in

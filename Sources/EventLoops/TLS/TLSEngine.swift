@@ -158,11 +158,12 @@ package final class TLSEngine {
 
     func hasStarted(_ slot: Int32) -> Bool { sessions[pointer: slot].pointee.phase != .silent }
 
-    /// Whether the session's handshake goes through the loop's queue. Outgoing connections and
-    /// links from other nodes do not wait behind clients.
+    /// Whether the session's handshake goes through the loop's queue. Links between nodes do not
+    /// wait behind clients.
     func isScheduled(_ slot: Int32) -> Bool {
         let context = sessions[pointer: slot].pointee.context.takeUnretainedValue()
-        return context.isServer && context.sharedKeys == nil
+        return context.isServer
+            ? context.sharedKeys == nil : limits.schedulesOutgoing && hasStarted(slot)
     }
 
     /// Whether `receive` would find a record to process in the connection's unconsumed input.

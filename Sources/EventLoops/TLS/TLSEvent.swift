@@ -33,6 +33,8 @@ package struct TLSLimits: Sendable {
     /// The maximum number of concurrent handshakes. Further incoming ones wait in the loop's
     /// queue, and further outgoing ones fail.
     package var handshakesMax = 1024
+    /// Whether outgoing handshakes also yield to established connections.
+    package var schedulesOutgoing = false
     /// The part of them for a listener whose own limit is 0.
     package var listenerHandshakesMax = 256
     /// The maximum number of a listener's handshakes that wait to start. Further ones are rejected.
