@@ -11,7 +11,7 @@ from harness import wait_until
 from mock_server import MockServer
 from paho_client import Paho
 
-RULES = "default allow\ndeny publish,subscribe secret/#\ndeny publish $sparkplug/#\n"
+RULES = "default allow\ndeny subscribe kept/1 user=eve\ndeny publish,subscribe secret/#\ndeny publish $sparkplug/#\n"
 
 
 class BackendTests(harness.ClusterTest):
@@ -101,8 +101,29 @@ class BackendTests(harness.ClusterTest):
             device.publish(asked.ResponseTopic, "pong", CorrelationData=asked.CorrelationData)
             self.assertEqual(reply.result()["payload"], "pong")
         for body, status in (({"timeoutSeconds": 0.2}, 504), ({"timeoutSeconds": 0}, 400),
-                             ({"responseTopic": "#"}, 400)):
+                             ({"responseTopic": "#"}, 400), ({"topic": "$delayed/1/ask"}, 400)):
             self.assertEqual(self.node.api("POST", "/request", {"topic": "ask"} | body).status, status)
+
+    def test_a_request_refuses_an_idempotency_key(self):
+        response = self.node.api("POST", "/request", {"topic": "ask"}, headers={"Idempotency-Key": "k"})
+        self.assertEqual(response.status, 400)
+
+    def test_a_member_can_leave_a_queue_whose_declaration_is_gone(self):
+        self.ctl("groups", "set", "old", "--filter", "old", "--tenant", "named")
+        member = self.device("named/ann")
+        self.assertEqual(member.subscribe("$queue/old"), 1)
+        self.ctl("groups", "delete", "old", "--tenant", "named")
+        self.assertEqual(member.unsubscribe("$queue/old"), 0)
+
+    def test_a_kept_message_waits_for_a_member_that_may_read_it(self):
+        self.ctl("groups", "set", "kept", "--filter", "kept/+", "--strategy", "topic", "--keep-without-members")
+        allowed, denied = self.device("ann"), self.device("eve")
+        for number in (1, 2):
+            allowed.publish(f"kept/{number}")
+        denied.subscribe("$share/kept/kept/+")
+        self.assertEqual(denied.receive().topic, "kept/2")
+        allowed.subscribe("$share/kept/kept/+")
+        self.assertEqual(allowed.receive().topic, "kept/1")
 
     def test_delayed_messages_arrive_in_order_and_not_early(self):
         reader, start = Paho(self, self.node, user="late/reader"), time.monotonic()

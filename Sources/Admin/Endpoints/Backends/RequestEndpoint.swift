@@ -58,6 +58,14 @@ enum RequestEndpoint {
         -> AdminPublish
     {
         var publish = try AdminPublish(body, request)
+        guard try BatchEndpoint.key(of: request) == nil else {
+            throw .badRequest(
+                "idempotencyKeyInvalid",
+                "a reply is not kept, so a request cannot have an idempotency key; use a publish")
+        }
+        guard !publish.message.topic.starts(with: "$delayed/".utf8) else {
+            throw .member("topic", "a topic without $delayed/")
+        }
         let token = Array(String(SecureRandom.uint64(), radix: 36).utf8)
         let topic = publish.message.properties.responseTopic ?? Array("replies/".utf8) + token
         guard !topic.isEmpty, topic != publish.message.topic, !ReservedTopics.contains(topic),

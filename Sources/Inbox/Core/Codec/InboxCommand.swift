@@ -26,11 +26,12 @@ package enum InboxCommand: Equatable, Sendable {
     case pageIn(PageInCommand)
     case groupPresence(GroupPresenceCommand)
     case forgetSources(ForgetSourcesCommand)
-    case defineStream(DefineStreamCommand)
-    case purgeStream(PurgeStreamCommand)
-    case feed(FeedCommand)
-    case declareGroup(SessionName, GroupDeclaration)
-    case delay(DelayCommand)
+    // Indirect, so that they do not enlarge the frequent commands.
+    indirect case defineStream(DefineStreamCommand)
+    indirect case purgeStream(PurgeStreamCommand)
+    indirect case feed(FeedCommand)
+    indirect case declareGroup(SessionName, GroupDeclaration)
+    indirect case delay(DelayCommand)
     case cancelDelayed(SessionName, [DelayedID])
 
     /// The raw values are part of the wire format and are never reused.

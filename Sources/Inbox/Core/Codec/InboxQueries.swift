@@ -37,12 +37,12 @@ package enum InboxQuery: Equatable, Sendable {
     case resubscribe(SubscribeCommand)
     /// The queries of streams, from `ClusterVersion.budgets` on. The last lists `StoredReplay`s.
     case streamState(SessionName)
-    case streamRead(StreamRead)
-    case streamTail(StreamTail)
+    indirect case streamRead(StreamRead)
+    indirect case streamTail(StreamTail)
     case replays(SessionName)
     /// These also exist from `ClusterVersion.budgets` on.
     case declaration(SessionName)
-    case delayed(DelayedQuery)
+    indirect case delayed(DelayedQuery)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome

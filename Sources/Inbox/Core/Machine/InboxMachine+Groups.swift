@@ -279,7 +279,9 @@ extension InboxMachine {
         guard let leases = sessions[index].pointee.leases else { return }
         let extras = extras(index)
         let queue = sessions[index].pointee.queue
-        var rest = leases.takeUnreadable(memberCount: extras.members.count) {
+        // A group that keeps messages without members always expects one more member.
+        let expected = sessions[index].pointee.declaration?.keepsWithoutMembers == true ? 1 : 0
+        var rest = leases.takeUnreadable(memberCount: extras.members.count + expected) {
             extras.taker(of: $0)
         }[...]
         reportDropped(index, .notAuthorized, rest.count { queue?.index(of: $0) != nil }, output)

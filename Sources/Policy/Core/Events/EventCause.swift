@@ -44,7 +44,8 @@ extension DropReason {
             EventCause("the access rules deny publishing to this topic", "authorisation.file")
         case .noLocal: EventCause("the subscriber asked not to receive its own messages")
         case .channelError: EventCause("the connection failed during delivery")
-        case .expired: EventCause("the message expiry interval set by the publisher ran out")
+        case .expired:
+            EventCause("the message expiry interval ran out, or the age limit of its queue")
         case .resourceExhausted:
             EventCause("too many publishes are waiting for a lookup of their subscribers")
         case .oversize:
@@ -70,7 +71,8 @@ extension DropReason {
             EventCause(
                 "wills are discarded at shutdown, or a newer message is retained",
                 "NoLWTWhenServerShuttingDown")
-        case .invalidTopic: EventCause("the topic is reserved: $SYS, $share or $oshare")
+        case .invalidTopic:
+            EventCause("the topic is reserved: $SYS, $share, $oshare, or $delayed in a will")
         case .retainRefused:
             EventCause(
                 "the message was not retained: a quota for retained messages is exhausted",

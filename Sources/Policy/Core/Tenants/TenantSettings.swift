@@ -40,6 +40,8 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
 /// Immutable once published: a change creates a new value with a new epoch (see `TenantTable`).
 /// Defaults are defined only here. Names, ranges and descriptions are in `SettingTable`. For
 /// numbers without a natural bound, 0 means unlimited where the table says so.
+///
+/// The value is large. Code that runs for each connection takes it `inout`, only to avoid a copy.
 @usableFromInline
 package struct TenantSettings: Equatable, Sendable {
     // Features that a connection may use.

@@ -37,7 +37,7 @@ extension ConnectPacket {
     /// The properties of the CONNACK that accepts this  Records in the session which
     /// features they announce as unavailable.
     func connackProperties(
-        _ cold: SessionColdState, _ settings: TenantSettings, _ session: SessionHandle
+        _ cold: SessionColdState, _ settings: inout TenantSettings, _ session: SessionHandle
     ) -> ConnackProperties {
         var properties = ConnackProperties()
         if cold.handshake.expirySeconds != self.properties.sessionExpiryInterval {

@@ -12,7 +12,7 @@ struct ConnectRefusal {
 
     /// Returns nil if the settings allow the CONNECT, which has `size` bytes.
     static func check(
-        _ packet: ConnectPacket, size: Int, _ settings: TenantSettings
+        _ packet: ConnectPacket, size: Int, _ settings: inout TenantSettings
     ) -> ConnectRefusal? {
         if !settings.allows(packet.version) {
             let option = "MQTT\(packet.version.rawValue)Enabled"

@@ -75,9 +75,9 @@ extension Worker {
         session.pointee.publisherHash = MessageRecord.publisherHash(
             tenant: tenants.name(of: tenant), clientID: clientID)
         reportDerivedTenant(principal, packet, session)
-        let settings = tenants[tenant].pointee.settings
         let size = Int(session.pointee.cold?.handshake.packetSize ?? 0)
-        if let refusal = ConnectRefusal.check(packet, size: size, settings) {
+        if let refusal = ConnectRefusal.check(packet, size: size, &tenants[tenant].pointee.settings)
+        {
             if refusal.hasNoMQTT3Code, packet.version != .v5 {
                 // MQTT 3.x has no return code for a rejected will or an oversized packet
                 // [MQTT-3.2.2-6].
@@ -128,7 +128,7 @@ extension Worker {
                 .session(.outOfTenantResource(resource: resource)))
             return
         }
-        agree(on: packet, tenants[session.pointee.tenant].pointee.settings, session)
+        agree(on: packet, &tenants[session.pointee.tenant].pointee.settings, session)
         if connecting.isOpen(session.pointee.tenant) { return claim(session) }
         guard !connecting.isFull else {
             return rejectAtAdmission(.serverBusy, .connectStorm, session)
@@ -167,7 +167,7 @@ extension Worker {
     /// Negotiates the connection's parameters: the values that the client requested, within the
     /// tenant's limits.
     private func agree(
-        on packet: ConnectPacket, _ settings: TenantSettings, _ session: SessionHandle
+        on packet: ConnectPacket, _ settings: inout TenantSettings, _ session: SessionHandle
     ) {
         guard let cold = session.pointee.cold else { return }
         session.pointee.keepAlive = settings.keepAlive(requested: packet.keepAlive)
@@ -309,14 +309,12 @@ extension Worker {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
-        let settings = tenants[session.pointee.tenant].pointee.settings
-        session.pointee.agreed.packetBytesMax = UInt32(clamping: settings.packetBytesMax)
-        session.pointee.setWindows(settings)
-        session.pointee.agreed.topicAliasMax = UInt16(clamping: settings.topicAliasMax)
-        port.setInputLimit(session.pointee.connection, settings.packetBytesMax)
+        let tenant = tenants[session.pointee.tenant]
+        session.pointee.adoptLimits(&tenant.pointee.settings)
+        port.setInputLimit(session.pointee.connection, tenant.pointee.settings.packetBytesMax)
         var connack = ConnackPacket(sessionPresent: sessionPresent, reasonCode: .success)
         if packet.version == .v5 {
-            connack.properties = packet.connackProperties(cold, settings, session)
+            connack.properties = packet.connackProperties(cold, &tenant.pointee.settings, session)
         }
         metrics.sessionsLive &+= 1
         metrics.latency.recordConnect(

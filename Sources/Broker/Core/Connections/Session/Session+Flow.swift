@@ -6,20 +6,22 @@ extension Session {
     // MARK: Windows
 
     /// Sets the receive and send windows of a connection that has become live.
-    mutating func setWindows(_ settings: TenantSettings) {
+    mutating func adoptLimits(_ settings: inout TenantSettings) {
+        agreed.packetBytesMax = UInt32(clamping: settings.packetBytesMax)
+        agreed.topicAliasMax = UInt16(clamping: settings.topicAliasMax)
         let isUnlimited = settings.receiveMaximum == 0
         agreed.receiveMaximum = UInt16(
             clamping: isUnlimited ? WorkerLimits.openPublishesMax : settings.receiveMaximum)
         if isUnlimited { windows.pausesAtLimit = true }
-        setPacing(settings)
+        setPacing(windowMin: settings.sendWindowMin)
     }
 
     /// Decides whether deliveries to the client are paced. A client that sets Receive Maximum is
     /// not paced: it gets that many messages at once. Neither is a member of a shared group,
     /// because messages that do not fit its window go to other members.
-    mutating func setPacing(_ settings: TenantSettings) {
+    mutating func setPacing(windowMin: Int) {
         let isPaced = agreed.clientReceiveMaximum == .max && cold?.share == nil
-        windows.pacer.messagesMin = isPaced ? UInt16(clamping: settings.sendWindowMin) : .max
+        windows.pacer.messagesMin = isPaced ? UInt16(clamping: windowMin) : .max
     }
 
     /// The number of unacknowledged publishes that the client may have in flight.

@@ -12,6 +12,9 @@ extension Worker {
         if update.range == .system, update.until != .zero {
             clock.synchronize(with: update)
             cluster.quorum.recordLease()
+            if host.isClustered, !host.isOver {
+                for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
+            }
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             renewCacheLeases()
             // A response to a request may have changed the range map.

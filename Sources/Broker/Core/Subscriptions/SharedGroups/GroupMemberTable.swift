@@ -1,4 +1,5 @@
 import Base
+import KV
 
 /// The sessions of one worker that are members of shared groups, and the timer that renews their
 /// credit. Owned by the worker. At most one timer for that is set.
@@ -8,10 +9,35 @@ struct GroupMemberTable {
     /// The timers that continue the pass after a change of ranges, and the periodic pass.
     private var continuations = [TimerID.none, .none]
 
+    /// The cluster cannot have fenced this node before this time.
+    private(set) var unfencedUntil = Instant.distantFuture
+    /// The pushes that wait for a lease, and their size for each membership.
+    private var held: [(membership: GroupMembership, push: [UInt8])] = []
+    private var heldBytes: [ObjectIdentifier: Int] = [:]
+    /// Credit bounds the stored messages among them, and this bounds QoS 0.
+    private static let heldBytesMax = 16 << 20
+
     var isEmpty: Bool { members.isEmpty }
 
     mutating func insert(_ member: SessionRef) { members.insert(member.index) }
     mutating func remove(_ member: SessionRef) { members.remove(member.index) }
+
+    /// Keeps a push with keys until the node has a new lease. After a pause of this node, the keys
+    /// may be at other members already. Returns false if too much is held.
+    mutating func hold(_ push: [UInt8], for membership: GroupMembership) -> Bool {
+        let bytes = heldBytes[ObjectIdentifier(membership)] ?? 0
+        guard bytes < Self.heldBytesMax else { return false }
+        heldBytes[ObjectIdentifier(membership)] = bytes + push.count
+        held.append((membership, push))
+        return true
+    }
+
+    /// Records a lease on `system`, and returns the pushes that have waited for it.
+    mutating func record(_ lease: LeaseUpdate) -> [[UInt8]] {
+        unfencedUntil = lease.askedAt + RangeLimits.silenceMax
+        heldBytes = [:]
+        return exchange(&held, with: []).compactMap { $0.membership.isLeaving ? nil : $0.push }
+    }
 
     func all(in sessions: borrowing LocalSessionTable) -> [SessionHandle] {
         var (found, next) = ([SessionHandle](), 0)

@@ -64,7 +64,8 @@ extension Worker {
         if let share = cold.share { return share }
         let share = ShareState()
         cold.share = share
-        session.pointee.setPacing(tenants[session.pointee.tenant].pointee.settings)
+        session.pointee.setPacing(
+            windowMin: tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
         groupMembers.armTimer(&timers, now: now)
         groupMembers.insert(session.ref)
         return share

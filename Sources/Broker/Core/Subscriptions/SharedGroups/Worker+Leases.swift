@@ -25,7 +25,6 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        metrics.groupPushes &+= UInt64(push.entries.count)
         let member = SessionRef(token: push.connectionToken)
         if find(member) == nil { resendFinalCredit(push) }
         withSession(member) { session in
@@ -37,6 +36,12 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
+            if now >= groupMembers.unfencedUntil, membership.hasKeys(options) {
+                if groupMembers.hold(body.array, for: membership) { return }
+                return disconnect(
+                    session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
+            }
+            metrics.groupPushes &+= UInt64(push.entries.count)
             guard membership.acceptsPush(in: push.term) else {
                 metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
                 return

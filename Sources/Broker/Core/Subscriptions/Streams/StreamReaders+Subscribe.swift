@@ -22,7 +22,8 @@ extension StreamReaders {
             configuration.count(of: .stream, in: .only(tenant)) > 0
         else { return nil }
         var entry = SubscribeTask.Entry(
-            filter: whole, options: options, code: .topicFilterInvalid, isReplay: true)
+            filter: whole, options: options, code: .topicFilterInvalid,
+            prefixed: .init(isReplay: true))
         if let filter = ReplayFilter(whole) {
             // Access comes first, so that a client does not learn which streams exist.
             entry.code = filter.inner.withRawSpan(authorize)
@@ -36,10 +37,11 @@ extension StreamReaders {
             }
         }
         do {
-            entry.replay = try ReplayRequest(
+            let replay = try ReplayRequest(
                 whole, offset: offset, in: tenant, configuration, now: worker.wallTime)
+            entry.prefixed = .init(isReplay: true, replay: replay)
         } catch {
-            (entry.code, entry.refusal) = (.topicFilterInvalid, error.text)
+            entry.refuse(.topicFilterInvalid, error.text)
         }
         return entry
     }
@@ -118,7 +120,7 @@ extension StreamReaders {
     func unsubscribe(_ task: SubscribeTask, _ session: SessionHandle) {
         for (position, entry) in task.entries.enumerated() where !entry.code.isFailure {
             guard let subscription = subscription(entry.filter, of: task.session) else { continue }
-            task.entries[position].isReplay = true
+            task.entries[position].prefixed = .init(isReplay: true)
             close(subscription, session, for: task)
         }
     }

@@ -17,20 +17,34 @@ enum ExtendedFilter {
             && (filter.starts(with: "$exclusive/".utf8) || filter.starts(with: "$queue/".utf8))
     }
 
-    /// Returns nil if the filter is not valid. The group of an UNSUBSCRIBE need not exist any more.
+    /// The subscription that a filter in UNSUBSCRIBE means. `QueuePrefix` or the declared groups
+    /// may have changed since the client subscribed.
+    static func subscription(
+        _ filter: [UInt8], of session: SessionHandle, _ tenant: UnsafeMutablePointer<TenantRecord>,
+        _ options: WorkerOptions
+    ) -> [UInt8] {
+        guard tenant.pointee.settings.extendedTopics, hasPrefix(filter) else { return filter }
+        let held = session.pointee.cold?.share?.memberships.map(\.filter) ?? []
+        let current = translate(filter, tenant, options) ?? filter
+        guard !held.contains(current), filter.starts(with: "$queue/".utf8) else { return current }
+        let (share, rest) = (Array("$share/".utf8), Array(filter.dropFirst("$queue/".utf8.count)))
+        return held.first { $0 == share + filter }
+            ?? held.first { $0 == share + rest || SharedName($0)?.group.name == rest } ?? current
+    }
+
+    /// Returns nil if the filter is not valid.
     static func translate(
-        _ filter: [UInt8], isSubscribe: Bool, _ tenant: UnsafeMutablePointer<TenantRecord>,
-        _ configuration: StoredConfiguration?
+        _ filter: [UInt8], _ tenant: UnsafeMutablePointer<TenantRecord>, _ options: WorkerOptions
     ) -> [UInt8]? {
         var whole = Array("$share/".utf8) + filter
         if tenant.pointee.settings.namesQueues, filter.starts(with: "$queue/".utf8) {
             let rest = filter.dropFirst("$queue/".utf8.count)
             let name = rest.prefix { $0 != UInt8(ascii: "/") }
-            let group = configuration?.group(
+            let group = options.configurationStore?.snapshot.group(
                 String(decoding: name, as: UTF8.self), in: tenant.pointee.name)
             let declared = Array((group?.record.subscription ?? "").utf8)
             whole = name == rest ? declared : Array("$share/".utf8) + rest
-            if isSubscribe, whole != declared { return nil }
+            if whole != declared { return nil }
         }
         guard let inner = SharedName(whole)?.filter, !SharedName.hasPrefix(inner),
             !hasPrefix(inner), !ReplayFilter.hasPrefix(inner)

@@ -4,6 +4,19 @@ import Policy
 
 /// A SUBSCRIBE or UNSUBSCRIBE that is waiting for its route changes to complete.
 final class SubscribeTask {
+    /// What only filters with a prefix need. It is a class, so that ordinary entries stay small.
+    final class PrefixedFilter {
+        /// Whether the filter reads a stream, and its state in a valid SUBSCRIBE.
+        let isReplay: Bool
+        let replay: ReplayRequest?
+        /// Why the filter was refused, for the log.
+        let refusal: String?
+
+        init(isReplay: Bool = false, replay: ReplayRequest? = nil, refusal: String? = nil) {
+            (self.isReplay, self.replay, self.refusal) = (isReplay, replay, refusal)
+        }
+    }
+
     /// One filter of the packet.
     struct Entry {
         var filter: [UInt8]
@@ -14,19 +27,18 @@ final class SubscribeTask {
         /// Whether this request added the filter to the worker's filter table (transient sessions
         /// only).
         var isEntered = false
-        /// The number of the persistent session's intent that must be completed; 0 for none.
-        var intent: UInt64 = 0
         var wantsRetained = false
         /// Set for an exclusive subscription, whose route decides who gets it.
         var joinsAfterRoute = false
         /// Whether the subscription is reserved in the tenant's quota, until its range counts it.
         var isReserved = false
         var isSharedReserved = false
-        /// Whether the filter reads a stream, and its state in a valid SUBSCRIBE.
-        var isReplay = false
-        var replay: ReplayRequest?
-        /// Why a filter with a prefix was refused, for the log.
-        var refusal: String?
+        /// The number of the persistent session's intent that must be completed; 0 for none.
+        var intent: UInt64 = 0
+        var prefixed: PrefixedFilter?
+
+        var isReplay: Bool { prefixed?.isReplay == true }
+        var replay: ReplayRequest? { prefixed?.replay }
 
         var changesRoute: Bool { !code.isFailure && !isReplay }
 
@@ -38,7 +50,8 @@ final class SubscribeTask {
         }
 
         mutating func refuse(_ code: ReasonCode, _ reason: String) {
-            (self.code, refusal) = (code, reason)
+            self.code = code
+            prefixed = PrefixedFilter(isReplay: isReplay, replay: replay, refusal: reason)
         }
 
         /// Whether the filter and its options ask for retained messages.

@@ -75,7 +75,8 @@ extension Worker {
         if code?.isDone != true, code != .groupFull { deferIntents(task, [position]) }
         if exchange(&task.entries[position].joinsAfterRoute, with: false) {
             if code == .groupFull {
-                task.entries[position].refusal = "another client has this exclusive subscription"
+                task.entries[position].prefixed = .init(
+                    refusal: "another session has this exclusive subscription")
             }
             if code?.isDone == true { proposeJoin(task, position) }
         }

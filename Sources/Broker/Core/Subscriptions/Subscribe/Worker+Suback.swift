@@ -104,7 +104,7 @@ extension Worker {
         for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
             let exhausted = task.refusedFor ?? task.exhausted
             let cause =
-                entry.refusal.map { EventCause($0) }
+                entry.prefixed?.refusal.map { EventCause($0) }
                 ?? EventCause.filterRefusal(entry.code, exhausted: exhausted)
             report(.subscribeRefused, session, because: cause) {
                 .packet(

@@ -69,11 +69,13 @@ extension Worker {
             authorize(filter, options.maximumQoS, packet, settings, session)
         }
         if ExtendedFilter.hasPrefix(filter), allowsExtendedTopic(filter, session) {
-            guard let whole = translate(filter, isSubscribe: true, session), !entry.options.noLocal
+            guard
+                let whole = ExtendedFilter.translate(
+                    filter, tenants[session.pointee.tenant], self.options), !entry.options.noLocal
             else {
                 return SubscribeTask.Entry(
                     filter: filter, options: options, code: .topicFilterInvalid,
-                    refusal: ExtendedFilter.forms)
+                    prefixed: .init(refusal: ExtendedFilter.forms))
             }
             return SubscribeTask.Entry(
                 filter: whole, options: entry.options, code: whole.withRawSpan(check))
@@ -89,15 +91,6 @@ extension Worker {
         }
         return SubscribeTask.Entry(
             filter: filter, options: options, code: check(bytes.extracting(entry.filter.range)))
-    }
-
-    func translate(_ filter: [UInt8], isSubscribe: Bool, _ session: SessionHandle) -> [UInt8]? {
-        let tenant = tenants[session.pointee.tenant]
-        guard tenant.pointee.settings.extendedTopics, ExtendedFilter.hasPrefix(filter) else {
-            return nil
-        }
-        return ExtendedFilter.translate(
-            filter, isSubscribe: isSubscribe, tenant, options.configurationStore?.snapshot)
     }
 
     /// A bridge must not get its own messages back, and must see which ones are retained.

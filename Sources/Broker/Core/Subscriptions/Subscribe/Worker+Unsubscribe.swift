@@ -27,7 +27,8 @@ extension Worker {
             let name = bytes.array(filter)
             task.entries.append(
                 SubscribeTask.Entry(
-                    filter: translate(name, isSubscribe: false, session) ?? name,
+                    filter: ExtendedFilter.subscription(
+                        name, of: session, tenants[session.pointee.tenant], options),
                     options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }

@@ -62,8 +62,8 @@ extension Worker {
     /// accepts no proposals at the moment.
     @discardableResult
     func refreshSessionSettings(_ session: SessionHandle) -> Bool {
-        let settings = tenants[session.pointee.tenant].pointee.settings
-        guard settings.allows(session.pointee.windows.version) else {
+        let tenant = tenants[session.pointee.tenant]
+        guard tenant.pointee.settings.allows(session.pointee.windows.version) else {
             disconnect(
                 session, .administrativeAction,
                 .disconnect(.kicked(kicker: "tenant settings")))
@@ -72,8 +72,9 @@ extension Worker {
         guard applyQueueLimits(session) else { return false }
         refreshMeters(session)
         session.pointee.windows.receiveMaximum = min(
-            session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: settings.sendWindowMax))
-        session.pointee.setPacing(settings)
+            session.pointee.agreed.clientReceiveMaximum,
+            UInt16(clamping: tenant.pointee.settings.sendWindowMax))
+        session.pointee.setPacing(windowMin: tenant.pointee.settings.sendWindowMin)
         return true
     }
 
