@@ -42,6 +42,8 @@ package final class WillClient {
         var link: Rig.Link?
         /// Whether its node saw the majority stopping while the connection was open.
         var sawMajorityStop = false
+        /// Set if its node was closing its clients for an outage when the connection ended.
+        var outage: (worker: Int, restartCount: Int)?
     }
 
     package static let topic = "last-will"
@@ -102,7 +104,11 @@ package final class WillClient {
             {
                 attempts[index].sawMajorityStop = true
             }
-            if !rig.isOpen(link) { attempts[index].link = nil }
+            guard !rig.isOpen(link) else { continue }
+            attempts[index].link = nil
+            if view.service == .closing {
+                attempts[index].outage = (link.worker, rig.restartCount(of: link.worker))
+            }
         }
     }
 
@@ -229,6 +235,12 @@ package final class WillClient {
             attempts[index].expectation = isDisturbed ? .open : .never
         } else if attempt.endedAt < mayEndUntil {
             // An admin request for an earlier connection may have closed this one, without a will.
+            attempts[index].expectation = .open
+        } else if let outage = attempt.outage,
+            rig.restartCount(of: outage.worker) == outage.restartCount,
+            !rig.rigWorkers[outage.worker].worker.host.isOver
+        {
+            // The outage postpones the will, and the client is back before its node was fenced.
             attempts[index].expectation = .open
         } else if attempt.delay == 0 || cleanStart {
             // A clean start ends the session, whichever connection performed it.
