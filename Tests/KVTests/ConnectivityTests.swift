@@ -129,6 +129,22 @@ struct ConnectivityTests {
         #expect(table.excluded == Set(Self.ids([5])))
     }
 
+    @Test("a node that has restarted does not wait for the one that seemed to have the turn")
+    func restartedEarly() {
+        var table = ExclusionTable()
+        let steps: [(Int, [Int])] = [
+            (0, []), (30, []), (40, [4, 5]), (50, [5]), (51, [4, 5]), (61, [4, 5]),
+        ]
+        for (tenths, healed) in steps {
+            table.review(
+                running: Set(Self.ids(1...5)),
+                serving: Set(Self.ids(1...3) + healed.map { NodeID(UInt64($0)) }),
+                at: .milliseconds(100 * tenths), restarted: Set(tenths < 50 ? [] : Self.ids([4])),
+                isBack: { _ in false })
+        }
+        #expect(table.excluded.isEmpty)
+    }
+
     @Test("the next excluded node waits until the previous one is back, but not for ever")
     func slowReturn() {
         var table = ExclusionTable()

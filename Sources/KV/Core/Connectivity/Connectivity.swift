@@ -47,7 +47,7 @@ final class Connectivity {
         reunion.review(hasQuorum: quorums.hasSystem, isWhole: links.isWhole, at: time)
         exclusions.review(
             running: links.running, serving: serving, at: time, fronts: links.fronts,
-            mayExclude: !reunion.isOngoing
+            mayExclude: !reunion.isOngoing, restarted: links.restarted
         ) {
             links.nodeRegistry[$0]?.isOver == false && !links.lagging.contains($0)
         }

@@ -14,10 +14,10 @@ package struct ExclusionTable {
 
     /// `running` are the nodes that are known to run. `serving` is empty if there is no majority.
     /// `isBack` tells whether a readmitted node has restarted and caught up. `fronts` have no
-    /// votes, and so need not take turns.
+    /// votes, and so need not take turns. The `restarted` nodes have taken theirs already.
     package mutating func review(
         running: Set<NodeID>, serving: Set<NodeID>, at time: Duration, fronts: [NodeID] = [],
-        mayExclude: Bool = true,
+        mayExclude: Bool = true, restarted: @autoclosure () -> Set<NodeID> = [],
         isBack: (NodeID) -> Bool = { _ in true }
     ) {
         if excluded.isEmpty, changedAt.isEmpty, running.count == serving.count { return }
@@ -36,6 +36,11 @@ package struct ExclusionTable {
                 excluded.insert(node)
             } else if serving.contains(node), fronts.contains(node) {
                 excluded.remove(node)
+            } else if serving.contains(node), restarted().contains(node),
+                time >= since + ConnectivityLimits.readmitAfter
+            {
+                excluded.remove(node)
+                lastReadmitted = (node, time)
             } else if node == next,
                 time >= max(since + ConnectivityLimits.readmitAfter, nextReadmission(isBack))
             {

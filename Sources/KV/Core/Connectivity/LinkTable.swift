@@ -111,6 +111,13 @@ struct LinkTable {
         2 * graph.reachable.count { !nodeRegistry.isFront($0) } > storingCount
     }
 
+    /// The nodes that run in an epoch that the cluster has not admitted yet.
+    var restarted: Set<NodeID> {
+        Set(
+            reports.values.filter { $0.epoch > nodeRegistry[$0.node]?.epoch ?? $0.epoch }.map(
+                \.node))
+    }
+
     /// Appends the reports for a peer to its heartbeat. `turn` rises with each heartbeat.
     func appendReports(for peer: NodeID, turn: Int, to writer: inout ByteWriter) {
         guard isEnabled, own.number > 0 else { return }
