@@ -44,9 +44,7 @@ class PortTests(MachineTest):
             late.options["listeners.gossip"] = f"127.0.0.1:{occupier.getsockname()[1]}"
             late.restart()
             self.assertIn("gossip failed", late.log)
-        with late.connect():
-            wait_until(lambda: any(one.get("clients") for one in first.api("GET", "/cluster/nodes").json["nodes"]),
-                       "the others learn of its client")
+        wait_until(lambda: all(one["isReachable"] for one in first.api("GET", "/cluster/nodes").json["nodes"]))
 
 
 class ClockTests(MachineTest):

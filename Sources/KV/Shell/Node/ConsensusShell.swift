@@ -26,6 +26,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private let gossipPart: GossipPart?
     /// Gossip also runs on this loop.
     private var gossip: Gossip?
+    /// The newest addresses that arrived while gossip could not listen.
+    private var earlyAddresses: [MemberAddress] = []
     private var nextMetrics = Instant.zero
 
     package init(
@@ -71,9 +73,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private func retryGossip() {
         guard let part = gossipPart else { return }
         gossip = try? Gossip(on: loop, part.options, tell: part.tell)
-        for other in nodeRegistryLinks.nodeRegistry.alive where other != node {
-            sendGossipAddress(to: other)
-        }
+        for address in earlyAddresses { gossip?.hear(of: address) }
     }
 
     package func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
@@ -124,10 +124,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     package func linkEvent(_ event: LinkEvent) {
         guard case .reachable(let other, _) = event else { return }
         machine.sendHealth(to: other)
-        sendGossipAddress(to: other)
-    }
-
-    private func sendGossipAddress(to other: NodeID) {
         guard let gossip else { return }
         // Front nodes that start together would find each other first, and then stop searching.
         if cluster?.options.front != nil, nodeRegistryLinks.nodeRegistry.isFront(other) { return }
@@ -137,7 +133,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     }
 
     private func receiveGossipAddress(_ body: RawSpan) {
-        if let address = try? MemberAddress(body) { gossip?.hear(of: address) }
+        guard let address = try? MemberAddress(body) else { return }
+        if let gossip { return gossip.hear(of: address) }
+        earlyAddresses = earlyAddresses.suffix(MembershipLimits.seedsMax - 1) + [address]
     }
 
     package func fired(_ token: UInt64) {
