@@ -92,7 +92,14 @@ class MetricsTests(harness.ClusterTest):
         self.node.api("PUT", "/sinks/any", {"topics": ["in"], "republish": {"topic": "out"}})
         self.addCleanup(self.node.api, "DELETE", "/sinks/any")
         harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
-        served = set(re.findall(r"^# TYPE (\w+)", self.node.request("GET", "/metrics").text, re.M))
+        self.node.api("PUT", "/streams/any", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
+        self.addCleanup(self.node.api, "DELETE", "/streams/any")
+
+        def pages():
+            # Only one node reports the streams.
+            text = "".join(node.request("GET", "/metrics").text for node in self.nodes)
+            return "apus_stream_messages" in text and text
+        served = set(re.findall(r"^# TYPE (\w+)", harness.wait_until(pages), re.M))
         manual = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()
         self.assertEqual(served, set(re.findall(r"^\| `(apus_\w+)` \| (?:counter|gauge|histogram) ", manual, re.M)))
 
