@@ -132,7 +132,9 @@ class Site:
         harness.wait_until(node.is_ready, f"node {node.name} is ready", SETTLE_SECONDS)
 
     def wrong_presence(self):
-        with self.nodes[-1].connect(user="fleet/service", password=self.secrets[0], timeout=60) as client:
+        # After a rolling restart, one front node can have all devices and no file descriptor left.
+        front = min(self.nodes[-2:], key=lambda node: node.metrics()["apus_connections"])
+        with front.connect(user="fleet/service", password=self.secrets[0], timeout=60) as client:
             client.subscribe("status/#")
             found = {}
             with contextlib.suppress(TimeoutError):
