@@ -281,6 +281,12 @@ if !coreOnly {
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
         module(
+            "Migration",
+            [
+                "Base", "MQTT", "KV", "Policy", "NodeSetup", "Backups", "Sinks",
+                "ConfigurationFiles", "JSONCoding",
+            ]),
+        module(
             "ApusKit",
             [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
@@ -298,6 +304,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+                "Migration",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
         // No test target may depend on this one. The tests' counting allocator would free memory
@@ -307,7 +314,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
-                "Admin", "Connectors", "CommandLines", "Ctl",
+                "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),

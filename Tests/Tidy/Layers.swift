@@ -75,19 +75,26 @@ enum Layers {
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
                 "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
             ]),
+        Row(
+            module: "Migration", layer: 11,
+            imports: [
+                "Base", "MQTT", "KV", "Policy", "NodeSetup", "Backups", "Sinks",
+                "ConfigurationFiles", "JSONCoding",
+            ]),
         Row(module: "CommandLines", layer: 12, imports: ["Base"]),
         Row(
             module: "Ctl", layer: 13,
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+                "Migration",
             ]),
         Row(
             module: "apus", layer: 14,
             imports: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
-                "Admin", "Connectors", "CommandLines", "Ctl",
+                "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
             ]),
     ]
 
