@@ -15,7 +15,7 @@
 #   Packaging/install-deps.sh --monitoring  also Prometheus, for `make monitoring`
 #   Packaging/install-deps.sh --console  also the browser that `make console-test` drives
 #   Packaging/install-deps.sh --deb      also what `make deb` needs
-#   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs, except Helm
+#   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs; Helm and Kubernetes only with micromamba
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Fails if Swift or a library is older than Docs/Start/INSTALL.md allows, and warns about an old kernel.
@@ -130,6 +130,11 @@ if [ "${1:-}" = "--packaging" ]; then
     need_command pgrep procps
     need_command openssl openssl
     python3 -c 'import yaml' 2>/dev/null || missing+=(python3-yaml)
+    # Debian has no Kubernetes API server. Without one, the tests that need it are skipped.
+    if ! PATH="$PATH:.build-kubernetes/bin" command -v kube-apiserver >/dev/null && command -v micromamba >/dev/null; then
+        micromamba create --yes --quiet --prefix "$PWD/.build-kubernetes" --override-channels --channel conda-forge \
+            etcd kubernetes-server kubernetes-client 'kubernetes-helm>=4'
+    fi
 fi
 
 if [ "${1:-}" = "--clients" ]; then

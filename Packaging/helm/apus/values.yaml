@@ -53,7 +53,7 @@ secrets:
   # keeps it. Set it if you deploy with `helm template` or Argo CD, which would generate a new key
   # every time.
   clusterKey: ""
-  # Entry `passwords`, written by `apus passwd`. Enables password authentication.
+  # Entry `passwords`, written by `apus passwd`. Its users and the stored users can log in.
   passwords: ""
   # Entry `api-keys`, written by `apus apikey`, and optionally `admin.key`, the key that `apus ctl`
   # uses inside the pods. If empty, the chart generates an administrator's key in the same way.
@@ -62,6 +62,8 @@ secrets:
   tls: ""
   # Any entries. They are the files that sinks and sources name, such as `passwordFile`.
   sinks: ""
+  # Entry `metrics.key`, an API key with the role `metrics`. Only podMonitor uses it.
+  metricsKey: ""
 
 # The content of the access rule file (authorisation.file). Without it, all topics are allowed.
 rules: ""
@@ -74,6 +76,16 @@ service:
   externalTrafficPolicy: Local
   # Set to false to offer only TLS.
   plaintext: true
+  # Ports for the listeners that you add. For example, [{name: wss, port: 443, targetPort: 8084}] with
+  #   config.listeners.wss: {address: ":8084", certificates: [/etc/apus/tls.crt], keys: [/etc/apus/tls.key]}
+  extraPorts: []
+
+# Lets the Prometheus Operator scrape every pod. It needs secrets.metricsKey.
+podMonitor:
+  enabled: false
+  interval: 15s
+  # The labels by which your Prometheus selects its PodMonitors.
+  labels: {}
 
 persistence:
   size: 10Gi

@@ -2,12 +2,10 @@
 
 import base64
 import json
-import os
 import shutil
 import signal
 import unittest
 
-import kubernetes_api
 import yaml
 from image import built_image
 from sandbox import PACKAGING, STAGE, Network, new_directory, run, wait_until
@@ -28,21 +26,6 @@ def autoscaled(**values):
 def by_name(rendered, kind):
     return {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(rendered.stdout)
             if entry and entry["kind"] == kind}
-
-
-def upgrade(values, states, objects=()):
-    """Renders over a running release. `states` has a letter for each pod: ready, unready, terminating or missing."""
-    objects = [*objects, {"kind": "StatefulSet", "metadata": {"name": "trial-apus"}, "spec": {"replicas": len(states)}}]
-    for ordinal, state in enumerate(states):
-        deletion = {"deletionTimestamp": "2026-01-01T00:00:00Z"} if state == "t" else {}
-        conditions = [{"type": "Ready", "status": str(state != "u")}, {"type": "PodScheduled", "status": "True"}]
-        if state != "m":
-            objects.append({"kind": "Pod", "metadata": {"name": f"trial-apus-{ordinal}"} | deletion,
-                            "status": {"conditions": conditions}})
-    with kubernetes_api.serving(objects, "iot") as kubeconfig:
-        environment = {"PATH": os.environ["PATH"], "HOME": str(new_directory()), "KUBECONFIG": kubeconfig}
-        return template(values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation",
-                        env=environment, check=False)
 
 
 class Release:
@@ -178,6 +161,7 @@ class ChartTest(unittest.TestCase):
             ({"config": {"listeners": {"kubelet": "off"}}}, "the chart uses"),
             ({"config": {"cluster": {"role": "front"}}}, "the chart sets"),
             ({"role": "store"}, "front.enabled"),
+            ({"podMonitor": {"enabled": True}}, "secrets.metricsKey"),
             ({"role": "front"}, "role"),
             (autoscaled(minReplicas=20), "must not exceed"),
             (autoscaled(cpuPercent=0, memoryPercent=0), "needs cpuPercent"),
@@ -220,23 +204,9 @@ class ChartTest(unittest.TestCase):
         wait_until(lambda: set(release.members()) == {address, *release.addresses.values()}, "the pod is forgotten")
         release.network.expect(address, "meter", "outlasts the pod")
 
-    def test_upgrade_is_refused_if_it_would_stop_a_second_pod(self):
-        for states, pod in [("urr", 0), ("rmr", 1), ("trr", 0), ("rrrur", 3)]:
-            with self.subTest(states):
-                self.assertIn(f"not ready: trial-apus-{pod};", upgrade({"replicaCount": len(states)}, states).stderr)
-        for states, values in [
-            ("rrr", {}), ("rru", {}), ("uuu", {}), ("", {}), ("rrr", {"replicaCount": 5}), ("rrruu", {}),
-            ("urr", {"replicaCount": 0}), ("urr", {"updateStrategy": "OnDelete"}),
-        ]:
-            with self.subTest(states, **values):
-                done = upgrade(values, states)
-                self.assertEqual(done.returncode, 0, done.stderr)
-                self.assertEqual(by_name(done, "StatefulSet")["trial-apus"]["spec"]["updateStrategy"]["type"],
-                                 values.get("updateStrategy", "RollingUpdate"))
-
-    def test_upgrade_keeps_the_generated_keys(self):
-        secrets = by_name(template({}), "Secret")
-        self.assertEqual(by_name(upgrade({}, "rrr", secrets.values()), "Secret"), secrets)
+    def test_a_password_file_does_not_shut_out_stored_users(self):
+        (files,) = by_name(template({"secrets": {"passwords": "mine"}}), "ConfigMap").values()
+        self.assertEqual(yaml.safe_load(files["data"]["apus.yaml"])["authentication"]["order"], ["store", "password"])
 
     def test_probes_use_a_port_outside_the_services_and_the_api_outlasts_readiness(self):
         rendered = template({"probePort": None, "updateStrategy": None})

@@ -70,7 +70,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $_ := unset (unset $listeners "tcp") "ws" }}
 {{- end }}
 {{- if .Values.secrets.passwords }}
-{{- $_ := set $config "authentication" (dict "order" (list "password") "passwordFile" "/etc/apus/passwords") }}
+{{- $_ := set $config "authentication" (dict "order" (list "store" "password") "passwordFile" "/etc/apus/passwords") }}
 {{- end }}
 {{- if .Values.secrets.sinks }}
 {{- $_ := set $config "sinks" (dict "secretsDirectory" "/etc/apus-sinks") }}
@@ -110,8 +110,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if not (or $running .Values.fullnameOverride (regexMatch "^[a-z][-a-z0-9]*$" (include "apus.name" .))) }}
 {{- fail (printf "the Service name '%s' must begin with a letter and have no dot; rename the release, or set fullnameOverride" (include "apus.name" .)) }}
 {{- end }}
+{{- if $running }}
+{{- include "apus.requireSameVolumeSize" (dict "running" $running "size" .Values.persistence.size) }}
+{{- end }}
 {{- if and $running (eq (include "apus.updateStrategy" .) "RollingUpdate") }}
 {{- include "apus.requireReadyPods" (dict "name" (include "apus.name" .) "namespace" .Release.Namespace "count" (min $running.spec.replicas .Values.replicaCount)) }}
+{{- else if dig "spec" "updateStrategy" "rollingUpdate" "" $running }}
+{{- include "apus.requireRemovableStrategy" $running.metadata }}
 {{- end }}
 {{- end }}
 
@@ -135,6 +140,26 @@ option. If no pod is ready, there is no quorum to lose.
 {{- end }}
 {{- if and (without $unready (printf "%s-%d" .name (sub .count 1))) (lt (len $unready) (int .count)) }}
 {{- fail (printf "not ready: %s; a rolling update would stop another pod and could lose the quorum. Wait, or set updateStrategy=OnDelete and replace the pods yourself" (join ", " $unready)) }}
+{{- end }}
+{{- end }}
+
+{{/*
+OnDelete forbids the field rollingUpdate, which Kubernetes added to releases of the chart 0.4.0.
+Helm 4 applies on the server, where no manifest can remove a field that Helm does not own.
+*/}}
+{{- define "apus.requireRemovableStrategy" -}}
+{{- range .managedFields }}
+{{- if and (eq .manager "helm") (eq .operation "Apply") }}
+{{- fail (printf `Helm cannot switch this release to OnDelete by itself. Run this, which stops no pod, and upgrade again: kubectl -n %s patch statefulset %s --type merge -p '{"spec":{"updateStrategy":{"rollingUpdate":null}}}'` $.namespace $.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Kubernetes would say only "Forbidden". It rewrites 1024Mi as 1Gi, so only like units are compared. */}}
+{{- define "apus.requireSameVolumeSize" -}}
+{{- $old := (first .running.spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- if and (ne $old .size) (eq (regexReplaceAll "^[0-9]+" $old "") (regexReplaceAll "^[0-9]+" .size "")) }}
+{{- fail (printf "persistence.size cannot change from %s to %s in a running StatefulSet; follow 'Enlarge the volumes' in Docs/Run/CONTAINERS.md" $old .size) }}
 {{- end }}
 {{- end }}
 

@@ -2,14 +2,29 @@
 {{- if $front.enabled }}
 {{- $name := printf "%s-front" (include "apus.name" .) }}
 {{- $scaling := $front.autoscaling | default dict }}
+{{- /*
+Kubernetes resets `replicas` to 1 when an upgrade removes it. A Deployment that had the field before
+it had an autoscaler therefore keeps it, with the number that is running.
+*/}}
+{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+{{- $keepsReplicas := false }}
+{{- if and $scaling.enabled (dig "spec" "replicas" 0 $running) }}
+{{- $scaler := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name }}
+{{- $keepsReplicas = or (not $scaler) (dig "metadata" "annotations" "apus/keeps-replicas" "" $running) }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "apus.labels" . | nindent 4 }}
+  {{- if $keepsReplicas }}
+  annotations: {apus/keeps-replicas: "true"}
+  {{- end }}
 spec:
-  {{- if not $scaling.enabled }}
+  {{- if $keepsReplicas }}
+  replicas: {{ $running.spec.replicas }}
+  {{- else if not $scaling.enabled }}
   replicas: {{ dig "replicaCount" 2 $front }}
   {{- end }}
   # A pod's clients move only when its replacement is ready.

@@ -26,6 +26,7 @@ spec:
     {{- if .Values.secrets.tls }}
     - {name: mqtts, port: 8883, targetPort: mqtts}
     {{- end }}
+    {{- with .Values.service.extraPorts }}{{ toYaml . | nindent 4 }}{{ end }}
 ---
 # The HTTP API and the metrics.
 apiVersion: v1
@@ -54,3 +55,19 @@ spec:
   selector: {{- include "apus.selector" . | nindent 4 }}
   ports:
     - {name: links, port: 7947, targetPort: links}
+{{- if (.Values.front).enabled }}
+---
+# The metrics of the front pods, with a DNS record for each.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "apus.name" . }}-front-api
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "apus.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "apus.frontSelector" . | nindent 4 }}
+  ports:
+    - {name: http, port: 8091, targetPort: http}
+{{- end }}
