@@ -155,6 +155,12 @@ static const apus_text_file console_files[] = {
     {"page-trace.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-trace.js" suffix(, 0)
     }},
+    {"page-traffic.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-traffic.js" suffix(, 0)
+    }},
+    {"page-usage.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-usage.js" suffix(, 0)
+    }},
     {"page-users.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-users.js" suffix(, 0)
     }},

@@ -5,7 +5,7 @@ import Policy
 /// An HTTP request as an endpoint sees it: its target and body, and the client for querying the
 /// node.
 struct AdminRequest: Sendable {
-    let target: RequestTarget
+    var target: RequestTarget
     /// The decoded path segments that correspond to the route's parameters.
     var parameters: [String] = []
     let body: [UInt8]

@@ -19,6 +19,7 @@ package final class AdminState: Sendable {
     /// The TLS contexts of all listeners, whose expiry is a metric.
     let certificates: [TLSContextStore]
     let tenantLabels = TenantLabels()
+    let keyUses = KeyUseRecorder()
     private let keys: Guarded<APIKeyTable>
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())

@@ -37,6 +37,7 @@ enum OpenAPIDocument {
         }
         return [
             "x-role": .text(route.role.rawValue), "x-scope": .text(route.scope.rawValue),
+            "x-limited-roles": .list(route.limitedRoles.map { .text($0.rawValue) }),
             "responses": .object(responses),
         ]
     }

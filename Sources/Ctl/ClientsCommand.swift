@@ -6,7 +6,9 @@ import JSONCoding
 struct ClientsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "clients", abstract: "Find, inspect and disconnect clients and sessions.",
-        subcommands: [List.self, Show.self, Queue.self, Disconnect.self, Delete.self, Expire.self],
+        subcommands: [
+            List.self, Top.self, Show.self, Queue.self, Disconnect.self, Delete.self, Expire.self,
+        ],
         aliases: ["sessions"])
 
     /// The conditions that select clients. All of them must hold.
@@ -76,6 +78,34 @@ struct ClientsCommand: ParsableCommand {
         }
     }
 
+    /// `apus ctl clients top`.
+    struct Top: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the clients with the most traffic since they connected.")
+
+        @OptionGroup var ranking: RankingOptions
+        @OptionGroup var tenant: TenantsOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let path = APIPath("traffic").with([
+                "sort": ranking.sort.rawValue, "limit": "\(ranking.limit)",
+            ])
+            let response = try client.send(.get, tenant.add(to: path))
+            let named = NodeNames.ifAllowed(client).apply(to: response)
+            let table = CtlReport.table(
+                try named.items("items"),
+                [
+                    "TENANT": "tenant", "CLIENT": "clientID", "USER": "user",
+                    "MESSAGES-IN": "messagesIn", "MESSAGES-OUT": "messagesOut",
+                    "BYTES-IN": "bytesIn", "BYTES-OUT": "bytesOut", "NODE": "node",
+                    "CONNECTED": "connectedAt",
+                ])
+            let unknown = try client.warnings(ifUnknown: tenant.one.tenant)
+            return CtlReport(json: response, text: table, notes: unknown + named.missingTraffic)
+        }
+    }
+
     /// `apus ctl clients show`.
     struct Show: CtlSubcommand {
         static let configuration = CommandConfiguration(
@@ -90,8 +120,9 @@ struct ClientsCommand: ParsableCommand {
             let found = names.apply(to: response)
             let subscriptions = try found.items("subscriptions")
             let parts: [String?] = [
-                found.details(without: ["connection", "subscriptions", "will"]),
+                found.details(without: ["connection", "subscriptions", "traffic", "will"]),
                 found["connection"]?.details() ?? "Not connected.",
+                found["traffic"]?.details(),
                 found["will"].map { "Will:\n" + $0.details() },
                 subscriptions.isEmpty
                     ? "No subscriptions."

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import CommandLines
 import JSONCoding
 import Policy
 
@@ -20,7 +21,10 @@ struct KeysCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
                 client, scope.add(to: APIPath("keys")),
-                ["KEY": "name", "ROLE": "role", "TENANT": "tenant", "CREATED": "createdAt"])
+                [
+                    "KEY": "name", "ROLE": "role", "TENANT": "tenant", "CREATED": "createdAt",
+                    "EXPIRES": "expiresAt", "EXPIRED": "expired", "USED": "lastUsedAt",
+                ])
         }
     }
 
@@ -30,7 +34,9 @@ struct KeysCommand: ParsableCommand {
             abstract: "Create a key and print it. It cannot be shown again.")
 
         @Argument var name: String
-        @Option(help: "viewer, operator or admin.", completion: .roles) var role: String
+        @Option(help: "\(APIRole.choices).", completion: .roles) var role: String
+        @Option(help: "How long the key is valid, such as 90d. (default: until it is deleted)")
+        var duration: Seconds?
         @OptionGroup var scope: ScopeOption
         @OptionGroup var options: CtlOptions
 
@@ -38,7 +44,9 @@ struct KeysCommand: ParsableCommand {
             let warnings = try client.warnings(ifUnknown: scope.tenant)
             let key = try client.send(
                 .post, scope.add(to: APIPath("keys")),
-                body: ["name": .text(name), "role": .text(role)])
+                body: .fields([
+                    "name": .text(name), "role": .text(role), "durationSeconds": duration?.json,
+                ]))
             return CtlReport(json: key, text: key.cell("key"), notes: warnings)
         }
     }

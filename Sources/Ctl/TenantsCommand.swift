@@ -7,7 +7,9 @@ import NodeSetup
 struct TenantsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tenants", abstract: "Manage tenants with their settings and quotas.",
-        subcommands: [List.self, Show.self, Change.self, Delete.self, Import.self])
+        subcommands: [
+            List.self, Show.self, Top.self, Usage.self, Change.self, Delete.self, Import.self,
+        ])
 
     /// Nil for a tenant without a record, such as one from a configuration file.
     private static func stored(_ name: String, _ client: APIClient) throws(CtlError) -> JSONValue? {

@@ -17,6 +17,7 @@ enum NodeEndpoint {
         let name, tenant: String?
         let source: Caller.Source
         let role: APIRole
+        let expiresAt: UInt64?
         let tenantFromUsername: Bool
     }
 
@@ -30,7 +31,7 @@ enum NodeEndpoint {
         return .json(
             Identity(
                 name: caller.name.isEmpty ? nil : caller.name, tenant: caller.tenant?.text,
-                source: caller.source, role: caller.role,
+                source: caller.source, role: caller.role, expiresAt: caller.expiresAt?.milliseconds,
                 tenantFromUsername: request.inspector.rule.fromUsername))
     }
 

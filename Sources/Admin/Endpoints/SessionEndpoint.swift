@@ -88,12 +88,16 @@ enum SessionEndpoint {
         var body = SessionBody(session, of: name.tenant, subscriptions: subscriptions)
         guard let owner = session.owner else { return .json(body) }
         await addConnection(name, owner, to: &body, request.client)
-        let will = DiagnosticRequest.will(AdminConnectionName(session: name, token: owner.token))
-        if session.hasWill, let outdated = try? await request.client.outdatedNodes(for: will),
-            !outdated.contains(owner.address.node),
-            case .diagnostic(let response) = await request.client.ask(
-                .diagnostic(will), .address(owner.address)),
-            case .will(let shown?) = response.outcome
+        let (client, connection) = (
+            request.client, AdminConnectionName(session: name, token: owner.token)
+        )
+        if case .traffic(let traffic) = await client.outcome(
+            of: .traffic(connection), at: owner.address)
+        {
+            body.traffic = traffic.json
+        }
+        if session.hasWill,
+            case .will(let shown?) = await client.outcome(of: .will(connection), at: owner.address)
         {
             body.add(shown)
         }

@@ -15,13 +15,19 @@ enum MonitorEndpoint {
         Route("GET", "/api/v1/cluster/configuration", role: .admin, scope: .cluster, configuration),
     ]
 
-    /// Asks the node that the query names, or else all nodes.
     private static func journals(
         _ topic: JournalEntry.Topic, from time: UInt64 = 0, _ request: AdminRequest
     ) async throws(Problem) -> ClusterResponses {
+        try await ask(.journal(topic, from: time), request)
+    }
+
+    /// Asks the node that the query names, or else all nodes.
+    private static func ask(_ query: DiagnosticRequest, _ request: AdminRequest)
+        async throws(Problem) -> ClusterResponses
+    {
         let reference = request.query("node").map { NodeReference($0) }
         let node = try await reference?.resolve(request.client, code: "queryInvalid")
-        return try await request.client.askEveryNode(.journal(topic, from: time), only: node)
+        return try await request.client.askEveryNode(query, only: node)
     }
 
     /// The metrics of a node's first loop, which include those of the whole node.
@@ -46,10 +52,18 @@ enum MonitorEndpoint {
     static func history(
         _ topic: JournalEntry.Topic, _ request: AdminRequest, merge: ([JournalEntry]) -> JSONValue
     ) async throws(Problem) -> APIResponse {
+        try await history({ .journal(topic, from: $0) }, request, merge: merge)
+    }
+
+    /// `query` asks a node for its entries from a time on.
+    static func history(
+        _ query: (UInt64) -> DiagnosticRequest, _ request: AdminRequest,
+        merge: ([JournalEntry]) -> JSONValue
+    ) async throws(Problem) -> APIResponse {
         let (now, interval) = (request.wallTime.milliseconds, MonitorLimits.sampleMilliseconds)
         let since = UInt64(try request.number("since", 0...Int.max) ?? 0)
         let oldest = now - min(now, interval * UInt64(MonitorLimits.samplesMax))
-        let responses = try await journals(topic, from: max(since + 1, oldest), request)
+        let responses = try await ask(query(max(since + 1, oldest)), request)
         var sums: [UInt64: [JournalEntry]] = [:]
         for (_, entries) in responses.journals {
             // After a clock was set back, a time can appear twice.

@@ -24,6 +24,8 @@ package final class NodeMonitor: Sendable {
     private let wallTime: @Sendable () -> WallTime
     private let samples = NodeJournal(countMax: MonitorLimits.samplesMax)
     private let sinkSamples = NodeJournal(countMax: MonitorLimits.samplesMax)
+    private let tenantSamples = NodeJournal(
+        countMax: MonitorLimits.samplesMax, bytesMax: MonitorLimits.tenantSampleBytes)
     private let options: Guarded<RunningOptions>
     /// The parts that the last reload could not apply.
     private let failedSubjects = Guarded<[String]>([])
@@ -42,6 +44,7 @@ package final class NodeMonitor: Sendable {
         gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)])
         gateway[.samples] = samples
         gateway[.sinkSamples] = sinkSamples
+        gateway[.tenantSamples] = tenantSamples
         gateway[.logLines] = log.lines
         gateway[.logWarnings] = log.warnings
     }
@@ -131,6 +134,8 @@ package final class NodeMonitor: Sendable {
             let earlier = exchange(&rounds.sinks, with: SinkSample.table(readings))
             sinkSamples.append(
                 SinkSample.entry(from: earlier, to: rounds.sinks, seconds: seconds, at: mark))
+            let tenants = TenantSample.table(from: last.metrics, to: metrics, seconds: seconds)
+            tenantSamples.append(TenantSample.entry(tenants, at: mark))
             let work =
                 metrics[latency: .loopTurn].seconds - last.metrics[latency: .loopTurn].seconds
             rounds.rules.check(sample, busy: work / seconds / Double(metrics.loops.count))

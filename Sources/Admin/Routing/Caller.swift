@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// The identity and permissions of the sender of a request.
@@ -20,18 +21,19 @@ struct Caller: Equatable, Sendable {
     let role: APIRole
     /// The only tenant that the caller may access, or nil for all tenants and the cluster.
     let tenant: TenantName?
+    var expiresAt: WallTime?
 
     static let local = Caller(name: "", source: .local, role: .admin, tenant: nil)
     static let anonymous = Caller(name: "", source: .anonymous, role: .viewer, tenant: nil)
 
     /// Throws unless the caller has the role and the scope of the route.
     func require(_ route: Route) throws(Problem) {
-        try require(role: route.role)
+        if !route.limitedRoles.contains(role) { try require(role: route.role) }
         if route.scope == .cluster { try requireCluster("\(route.method) \(route.path)") }
     }
 
     func require(role needed: APIRole) throws(Problem) {
-        guard role < needed else { return }
+        guard !role.includes(needed) else { return }
         throw Problem(
             .forbidden, "roleForbidden",
             "the key '\(name)' has the role \(role.rawValue); use a key with the role "

@@ -28,7 +28,12 @@ struct Gatekeeper: Sendable {
         // Without a key file, this host is served without a key, under its loopback names only.
         let servesHost = fileKeys.isEmpty && isLocalListener
         let key = route.isOpen ? nil : Self.key(in: request.headers)
-        if let key, let caller = try owner(of: key, fileKeys) { return caller }
+        if let key, let caller = try owner(of: key, fileKeys) {
+            guard let end = caller.expiresAt, end <= .current else { return caller }
+            refusals.note(route, origin)
+            throw .unauthorized(
+                "keyExpired", "the key '\(caller.name)' has expired; create a new one")
+        }
         if servesHost, !origin.isFromTrustedProxy { try checkHost(request) }
         if route.isOpen { return .anonymous }
         // A deleted key must not turn into a local administrator. An unknown key is ignored only if
@@ -40,9 +45,7 @@ struct Gatekeeper: Sendable {
             servesHost && ignoresKey
             ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
             : "a valid API key is required; send Authorization: Bearer KEY"
-        var problem = Problem(.unauthorized, "keyInvalid", "\(detail) (client: \(origin.text))")
-        problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
-        throw problem.endingConnection
+        throw .unauthorized("keyInvalid", "\(detail) (client: \(origin.text))")
     }
 
     private static func key(in headers: HTTPFields) -> String? {
@@ -57,16 +60,16 @@ struct Gatekeeper: Sendable {
             return Caller(name: entry.name, source: .file, role: entry.role, tenant: entry.tenant)
         }
         guard store.isCurrent else {
-            var problem = Problem(
-                .unauthorized, "keyInvalid",
+            throw .unauthorized(
+                "keyInvalid",
                 "the key is not in admin.apiKeyFile, and the node has not yet received the stored "
                     + "keys from its cluster; retry later, or "
                     + (fileKeys.isEmpty ? "send no key from the node's host" : "use a file key"))
-            problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
-            throw problem.endingConnection
         }
         return store.snapshot.apiKey(withSecret: key).map {
-            Caller(name: $0.name, source: .store, role: $0.role, tenant: $0.tenant)
+            Caller(
+                name: $0.name, source: .store, role: $0.role, tenant: $0.tenant,
+                expiresAt: $0.expiresAt)
         }
     }
 
@@ -93,4 +96,12 @@ struct Gatekeeper: Sendable {
 
 extension HTTPField.Name {
     fileprivate static let apiKey = HTTPField.Name("X-API-Key") ?? .authorization
+}
+
+extension Problem {
+    fileprivate static func unauthorized(_ code: String, _ detail: String) -> Problem {
+        var problem = Problem(.unauthorized, code, detail)
+        problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
+        return problem.endingConnection
+    }
 }

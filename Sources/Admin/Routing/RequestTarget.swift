@@ -5,6 +5,8 @@ struct RequestTarget: Equatable {
     var segments: [String] = []
     /// The decoded query parameters, in order.
     var query: [(name: String, value: String)] = []
+    /// For each value with a `+` that may be a space, the value with spaces; see `SpacedNames`.
+    private(set) var spaced: [String: String] = [:]
 
     static func == (left: RequestTarget, right: RequestTarget) -> Bool {
         left.segments == right.segments
@@ -38,17 +40,42 @@ struct RequestTarget: Equatable {
             guard !query.contains(where: { $0.name == name }) else {
                 throw .badRequest("queryInvalid", "duplicate query parameter '\(name)'")
             }
-            query.append((name, halves.count > 1 ? try Self.decoded(halves[1]) : ""))
+            try add(name, halves.count > 1 ? halves[1] : "")
         }
     }
 
-    /// Percent-decodes `text`. A `+` is not turned into a space, because topic filters contain it.
-    private static func decoded(_ text: Substring) throws(Problem) -> String {
+    /// HTTP libraries write a space as `+`, but people write a plus that way.
+    private mutating func add(_ name: String, _ text: Substring) throws(Problem) {
+        var value = try Self.decoded(text)
+        // Whoever writes one space as %20 does not write another as +.
+        if text.utf8.contains(UInt8(ascii: "+")), !value.utf8.contains(UInt8(ascii: " ")) {
+            let withSpaces = try Self.decoded(text, plus: " ")
+            if name == "filter" || name == "topic" {
+                // MQTT allows a plus only as a whole level.
+                value = zip(Self.levels(value), Self.levels(withSpaces))
+                    .map { $0 == "+" ? $0 : $1 }.joined(separator: "/")
+            } else {
+                spaced[name] = withSpaces
+            }
+        }
+        query.append((name, value))
+    }
+
+    private static func levels(_ topic: String) -> [String] {
+        topic.unicodeScalars.split(separator: "/", omittingEmptySubsequences: false).map {
+            String($0)
+        }
+    }
+
+    /// Percent-decodes `text`, and reads each `+` as `plus`.
+    private static func decoded(_ text: Substring, plus: Unicode.Scalar = "+") throws(Problem)
+        -> String
+    {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]
         while let byte = rest.popFirst() {
             guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
+                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: plus) : byte)
                 continue
             }
             let digits = rest.prefix(2)

@@ -21,7 +21,7 @@ package struct Route: Sendable {
     package let method: String
     /// The path template, with `{name}` for each parameter.
     package let path: String
-    /// The lowest role that may call the route.
+    /// The lowest role that may call the route, apart from `limitedRoles`.
     package let role: APIRole
     package let scope: Scope
     /// True if the route needs no API key. Such routes reveal only whether the node is serving.
@@ -60,6 +60,14 @@ package struct Route: Sendable {
     }
 
     var isMetrics: Bool { path == "/metrics" || path == "/api/v1/cluster/metrics" }
+
+    /// The roles that may call the route although they do not include `role`.
+    var limitedRoles: [APIRole] {
+        if path == "/api/v1/whoami" || path == "/api/v1/openapi.json" {
+            return [.metrics, .publisher]
+        }
+        return isMetrics ? [.metrics] : isPublish && method != "GET" ? [.publisher] : []
+    }
 
     /// The segments of the path template, with nil for each parameter.
     var pattern: [String?] {

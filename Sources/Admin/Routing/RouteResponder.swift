@@ -14,6 +14,7 @@ struct RouteResponder: HTTPResponder {
     func respond(to request: Request, context: AdminContext) async throws -> Response {
         let source = context.source
         let caller = try gatekeeper.caller(of: request, route, from: source.origin)
+        state.keyUses.record(caller, source.client)
         let audit = AuditNote()
         var response: APIResponse
         var code = ""
@@ -45,11 +46,11 @@ struct RouteResponder: HTTPResponder {
     ) async throws(Problem) -> APIResponse {
         let parameters = zip(route.pattern, source.target.segments).filter { $0.0 == nil }.map(\.1)
         func handle(_ body: [UInt8]) async throws(Problem) -> APIResponse {
-            try await route.handle(
-                AdminRequest(
-                    target: source.target, parameters: parameters, body: body,
-                    headers: request.headers, caller: caller, client: source.client, admin: state,
-                    audit: audit))
+            let received = AdminRequest(
+                target: source.target, parameters: parameters, body: body,
+                headers: request.headers, caller: caller, client: source.client, admin: state,
+                audit: audit)
+            return try await route.handle(SpacedNames(route: route, request: received).resolved())
         }
         if route.isOpen { return try await handle([]) }
         do throws(Problem) {

@@ -18,7 +18,8 @@ struct MemoryTests {
     }
 
     static let parts = [
-        Part(name: "Session", bytes: IdleSizes.session, ceiling: 264),
+        Part(name: "Session", bytes: IdleSizes.session - MemoryLayout<Traffic>.size, ceiling: 264),
+        Part(name: "Session.traffic", bytes: MemoryLayout<Traffic>.size, ceiling: 32),
         Part(name: "SessionMachine", bytes: IdleSizes.sessionMachine, ceiling: 120),
         Part(name: "ConnectionRecord", bytes: EventLoop.recordSize, ceiling: 72),
         Part(name: "a timer", bytes: TimerWheel.nodeBytes, ceiling: 32),

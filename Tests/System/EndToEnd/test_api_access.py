@@ -7,6 +7,9 @@ import urllib.parse
 import harness
 
 ROLES = ["viewer", "operator", "admin"]
+# All that these roles may call.
+LIMITED = {"metrics": {"whoami", "openapi", "metrics", "clusterMetrics"},
+           "publisher": {"whoami", "openapi", "publish", "publishBatch", "publishOnce"}}
 Call = collections.namedtuple("Call", "role scope status body query", defaults=[None, ""])
 MESSAGE = {"topic": "a", "qos": 1, "tenant": "acme"}
 
@@ -80,6 +83,9 @@ CALLS = {
     "stopTrace": Call("viewer", "tenant", 404),
     "listTenants": Call("viewer", "cluster", 200),
     "showTenant": Call("viewer", "tenant", 200),
+    "tenantUsage": Call("viewer", "tenant", 200),
+    "tenantHistory": Call("viewer", "tenant", 200),
+    "rankClients": Call("viewer", "tenant", 200),
     "putTenant": Call("admin", "cluster", 200, {"settings": {}}),
     "patchTenant": Call("admin", "cluster", 200, {"settings": {}}),
     "deleteTenant": Call("admin", "cluster", 409),
@@ -88,6 +94,11 @@ CALLS = {
     "putUser": Call("admin", "tenant", 200, {"password": "correct horse"}),
     "deleteUser": Call("admin", "tenant", 404),
     "importUsers": Call("admin", "tenant", 200, {"users": [{"name": "imported", "password": "correct horse"}]}),
+    "exportUsers": Call("admin", "cluster", 200),
+    "exportRetained": Call("viewer", "tenant", 200),
+    "importRetained": Call("operator", "tenant", 200, {"retained": []}),
+    "exportSubscriptions": Call("viewer", "tenant", 200),
+    "importSubscriptions": Call("operator", "tenant", 200, {"subscriptions": []}),
     "listRules": Call("viewer", "cluster", 200),
     "showRules": Call("viewer", "tenant", 200),
     "putRules": Call("admin", "tenant", 200, {"text": "default allow\n"}),
@@ -154,7 +165,7 @@ class AccessTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.cluster.add_key()
-        cls.keys = {(role, None): cls.cluster.add_key(role, "--role", role) for role in ROLES}
+        cls.keys = {(role, None): cls.cluster.add_key(role, "--role", role) for role in [*ROLES, *LIMITED]}
         cls.keys |= {
             (role, "acme"): cls.cluster.add_key(f"acme-{role}", "--role", role, "--tenant", "acme") for role in ROLES}
         return {"admin.apiKeyFile": cls.cluster.directory / "keys"}
@@ -162,7 +173,7 @@ class AccessTests(harness.ClusterTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        for role in ROLES:
+        for role in [*ROLES, "publisher"]:
             created = cls.node.api("POST", "/keys", {"name": role, "role": role, "tenant": "other"})
             cls.keys[role, "other"] = created.json["key"]
         cls.document = cls.node.api("GET", "/openapi.json").json
@@ -189,6 +200,9 @@ class AccessTests(harness.ClusterTest):
     def test_the_document_states_the_role_and_scope_of_every_operation(self):
         stated = {one["operationId"]: (one.get("x-role"), one.get("x-scope")) for _, _, one in self.operations}
         self.assertEqual(stated, {name: call[:2] for name, call in CALLS.items()})
+        for role, names in LIMITED.items():
+            listed = {one["operationId"] for _, _, one in self.operations if role in one["x-limited-roles"]}
+            self.assertEqual(listed, names)
 
     def test_every_operation_gives_every_key_the_documented_status(self):
         for method, path, operation in self.operations:
@@ -197,7 +211,8 @@ class AccessTests(harness.ClusterTest):
             expectations = [(None, 401), ("apus_wrong", 401)]
             for (role, tenant), key in self.keys.items():
                 tenants = {"anyKey": [None, "acme", "other"], "tenant": [None, "acme"], "cluster": [None]}[call.scope]
-                is_allowed = ROLES.index(role) >= ROLES.index(call.role) and tenant in tenants
+                has_role = role in ROLES[ROLES.index(call.role):] or operation["operationId"] in LIMITED.get(role, ())
+                is_allowed = has_role and tenant in tenants
                 # The first request has locked the record.
                 if tenant and operation["operationId"] in ("putRules", "createBan", "importBans"):
                     self.check_unlocked(method, target, call, key, is_allowed)
@@ -222,6 +237,7 @@ class AccessTests(harness.ClusterTest):
             ("POST", "/import/users", {"users": [{"name": "anna", "password": "correct horse", "tenant": "acme"}]}),
             ("GET", "/users?allTenants=true", None),
             ("GET", "/sessions?allTenants=true", None),
+            ("GET", "/traffic?allTenants=true", None),
             ("GET", "/subscribers?allTenants=true", None),
             ("POST", "/rules/check", {"try": {"topic": "a", "user": "acme/anna"}}),
             ("POST", "/rules/check", {"try": {"topic": "a", "tenant": "acme"}}),

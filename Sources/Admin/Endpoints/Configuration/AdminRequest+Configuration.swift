@@ -8,9 +8,7 @@ extension AdminRequest {
     var configurationStore: ConfigurationStore { client.adminGateway.configuration }
 
     /// The current time, for expiry and creation times.
-    var wallTime: WallTime {
-        WallTime(milliseconds: UInt64(max(Date().timeIntervalSince1970, 0) * 1_000))
-    }
+    var wallTime: WallTime { .current }
 
     /// This node's view, unless it may still lack changes from before the node started.
     func storedConfiguration() throws(Problem) -> StoredConfiguration {
@@ -186,5 +184,11 @@ extension APIResponse {
         var response = json(view, status: status)
         if let revision { response.headers.append((name: .eTag, value: "\"\(revision)\"")) }
         return response
+    }
+}
+
+extension WallTime {
+    static var current: WallTime {
+        WallTime(milliseconds: UInt64(max(Date().timeIntervalSince1970, 0) * 1_000))
     }
 }

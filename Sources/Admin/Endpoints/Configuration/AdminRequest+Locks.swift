@@ -11,10 +11,7 @@ extension AdminRequest {
     /// cluster versions cannot read locked records.
     func locksRecords() async throws(Problem) -> Bool {
         guard caller.tenant == nil else { return false }
-        guard case .versions(let versions) = try await client.queryOrThrow(.versions) else {
-            throw .busy
-        }
-        return versions.active >= .isolation
+        return try await client.activeVersion() >= .isolation
     }
 
     /// Applies a batch unless it changes a locked record. Returns nil if one of its conditions does

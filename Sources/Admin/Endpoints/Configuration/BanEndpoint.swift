@@ -11,10 +11,6 @@ enum BanEndpoint {
         Route("POST", "/api/v1/import/bans", role: .operator, scope: .tenant, importBans),
     ]
 
-    /// 100 years, and the end of the year 9999.
-    private static let durationSecondsMax = 3_153_600_000
-    private static let expiresAtMax = 253_402_300_799_999
-
     private struct Body: Decodable {
         var client: String?
         var user: String?
@@ -43,20 +39,7 @@ enum BanEndpoint {
 
         func ban(in tenant: TenantName?, now: WallTime) throws(Problem) -> StoredBan {
             var ban = StoredBan(tenant: tenant, target: try target(), reason: reason ?? "")
-            guard durationSeconds == nil || expiresAt == nil else {
-                throw .invalidRecord("give only one of 'durationSeconds' and 'expiresAt'")
-            }
-            if let seconds = durationSeconds {
-                guard (1...durationSecondsMax).contains(seconds) else {
-                    throw .member("durationSeconds", "an integer from 1 to \(durationSecondsMax)")
-                }
-                ban.until = WallTime(milliseconds: now.milliseconds + UInt64(seconds) * 1_000)
-            } else if let expiresAt {
-                guard (0...expiresAtMax).contains(expiresAt) else {
-                    throw .member("expiresAt", "an integer from 0 to \(expiresAtMax)")
-                }
-                ban.until = WallTime(milliseconds: UInt64(expiresAt))
-            }
+            ban.until = try Expiry.time(durationSeconds, expiresAt, now: now) ?? .distantFuture
             return ban
         }
     }
@@ -119,9 +102,7 @@ enum BanEndpoint {
         _ = try request.tenantOrCluster()
         let (body, now) = (try request.decode(Body.self), request.wallTime)
         var ban = try body.ban(in: request.tenantOrCluster(inBody: body.tenant), now: now)
-        guard ban.until > now else {
-            throw .invalidRecord("'expiresAt' is in the past; give milliseconds since 1970")
-        }
+        guard ban.until > now else { throw Expiry.inThePast }
         if let problem = ban.problem { throw .invalidRecord(problem) }
         let subject = subject(ban.target, ban.tenant)
         request.audit.describe(subject)
@@ -147,6 +128,7 @@ enum BanEndpoint {
         if let problem = StoredBan(tenant: tenant, target: target).problem {
             throw .invalidRecord(problem)
         }
+        request.audit.describe(subject(target, tenant))
         return try await request.delete(.ban(target, in: tenant), subject(target, tenant))
     }
 

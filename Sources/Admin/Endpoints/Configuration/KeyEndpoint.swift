@@ -20,6 +20,7 @@ enum KeyEndpoint {
         var role: APIRole
         var tenant: String?
         var sha256: String?
+        var durationSeconds, expiresAt: Int?
     }
 
     private struct View: Encodable {
@@ -27,6 +28,8 @@ enum KeyEndpoint {
         let role: APIRole
         let tenant: String?
         let createdAt: UInt64
+        let expiresAt, lastUsedAt: UInt64?
+        let expired: Bool?
         let revision: UInt64
         var key: String?
         var warnings: [String]?
@@ -36,6 +39,9 @@ enum KeyEndpoint {
             role = stored.role
             tenant = stored.tenant?.text
             createdAt = stored.createdAt.milliseconds
+            expiresAt = stored.expiresAt?.milliseconds
+            lastUsedAt = stored.lastUsedAt?.milliseconds
+            expired = stored.isExpired(at: .current) ? true : nil
             self.revision = revision
         }
     }
@@ -75,10 +81,19 @@ enum KeyEndpoint {
             try request.caller.requireCluster("importing a key by its digest")
             digest = try parse(digest: text)
         }
-        let key = StoredAPIKey(
+        var key = StoredAPIKey(
             tenant: tenant, name: body.name, role: body.role, digest: digest,
             createdAt: request.wallTime)
+        key.expiresAt = try Expiry.time(body.durationSeconds, body.expiresAt, now: key.createdAt)
+        guard !key.isExpired(at: key.createdAt) else { throw Expiry.inThePast }
+        var warnings: [String] = []
+        // Otherwise the holder of a key could extend their own access.
+        if let end = request.caller.expiresAt, !key.isExpired(at: end) {
+            key.expiresAt = end
+            warnings.append("the new key expires together with the key '\(request.caller.name)'")
+        }
         let put = try StoredChange.checkedPut(key, if: .absent)
+        try await requireVersion(of: key, request.client)
         request.audit.describe("\(subject(key.name, tenant)) with role \(key.role.rawValue)")
         guard let applied = try await request.change([put]) else {
             throw Problem(
@@ -88,11 +103,11 @@ enum KeyEndpoint {
         var view = View(key, applied.revision)
         view.key = body.sha256 == nil ? secret : nil
         if request.caller.source == .local {
-            view.warnings = [
+            warnings.append(
                 "this node still serves requests from its own host without a key; set "
-                    + "admin.apiKeyFile to require one"
-            ]
+                    + "admin.apiKeyFile to require one")
         }
+        view.warnings = warnings.isEmpty ? nil : warnings
         var response = applied.response(view)
         response.headers.append((name: .cacheControl, value: "no-store"))
         return response
@@ -103,6 +118,17 @@ enum KeyEndpoint {
         let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
         guard TenantName(name) != nil else { throw .notFound(subject(name, tenant)) }
         return try await request.delete(.apiKey(name, in: tenant), subject(name, tenant))
+    }
+
+    /// A node of an earlier release would ignore the expiry.
+    private static func requireVersion(of key: StoredAPIKey, _ client: AdminClient)
+        async throws(Problem)
+    {
+        guard key.version > .legacy, try await client.activeVersion() < key.version else { return }
+        throw Problem(
+            .conflict, "upgradeIncomplete",
+            "keys that expire, and the roles metrics and publisher, need cluster version "
+                + "\(key.version); upgrade every node, then run `apus ctl cluster finalize`")
     }
 
     private static func parse(digest text: String) throws(Problem) -> [UInt8] {

@@ -1,4 +1,6 @@
 import Base
+import JSONCoding
+import NodeAPI
 import Policy
 import SinkRuntime
 
@@ -32,6 +34,7 @@ enum TenantEndpoint {
         var fileSettings, inheritedSettings, effectiveSettings: [String: SettingJSON]?
         var source: String?
         var connections: Int?
+        var rates: JSONValue?
         let users: Int
         let bans: Int
         let keys: Int
@@ -77,7 +80,7 @@ enum TenantEndpoint {
 
     /// Also lists the tenants that nobody has created, if they have a record or a client.
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("limit", "cursor")
+        try request.allowQuery("limit", "cursor", "rates")
         let (limit, cursor) = (try request.limit(), try PageCursor(request.query("cursor")))
         let start = Array(cursor.inner.prefix(TenantName.maximumByteCount)).text
         let stored = try request.storedConfiguration()
@@ -86,14 +89,22 @@ enum TenantEndpoint {
         let names = stored.tenantsWithRecords(from: start, limit: limit + 1)
             .union(table.names.drop { $0.text < start }.prefix(limit + 1))
             .union(active.usage.keys).sorted()
+        var (responses, samples) = (active.responses, [JournalEntry]?.none)
+        if try request.flag("rates") == true {
+            let recent = try await request.client.askEveryNode(
+                .journal(.tenantSamples, from: UsageEndpoint.recentTime(request)))
+            responses.addMissingNodes(of: recent)
+            samples = recent.newestEntries
+        }
         let views = names.prefix(limit).map { name in
             var view = View(name, stored)
             view.addSource(name, table)
             view.connections = active.usage[name]?.connections ?? 0
+            view.rates = samples.map { TenantSample(of: name, in: $0).ratesJSON }
             return view
         }
         let next = names.dropFirst(limit).first.map { PageCursor(inner: $0.bytes) }
-        return .json(Page(views, cursor: next, from: active.responses))
+        return .json(Page(views, cursor: next, from: responses))
     }
 
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -14,6 +14,7 @@ struct SessionBody: Encodable {
     private let node, expiresAt, disconnectedAt: UInt64?
     private var connection: ConnectionBody?
     private var will: JSONValue?
+    var traffic: JSONValue?
     private let subscriptions: [SubscriptionBody]?
 
     init(_ session: AdminSession, of tenant: TenantName, subscriptions: [AdminSubscription]?) {

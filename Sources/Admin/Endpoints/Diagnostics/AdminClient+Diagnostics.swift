@@ -44,6 +44,23 @@ extension AdminClient {
         return try await nodes(olderThan: required)
     }
 
+    func activeVersion() async throws(Problem) -> ClusterVersion {
+        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
+        return versions.active
+    }
+
+    /// Returns nil if the worker does not respond, or if its release does not know the request.
+    func outcome(of request: DiagnosticRequest, at address: WorkerAddress) async
+        -> DiagnosticResponse.Outcome?
+    {
+        guard let outdated = try? await outdatedNodes(for: request),
+            !outdated.contains(address.node),
+            case .diagnostic(let response) = await ask(
+                .diagnostic(request), .address(address), within: Self.diagnosticTime)
+        else { return nil }
+        return response.outcome
+    }
+
     func nodes(olderThan required: ClusterVersion) async throws(Problem) -> Set<NodeID> {
         guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
         guard versions.active < required else { return [] }

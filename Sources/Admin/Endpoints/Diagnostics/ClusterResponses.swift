@@ -26,6 +26,9 @@ struct ClusterResponses: Sendable {
         }
     }
 
+    /// The last entry of each node.
+    var newestEntries: [JournalEntry] { journals.compactMap(\.entries.last) }
+
     mutating func addMissingNodes(of other: ClusterResponses) {
         unreachable.formUnion(other.unreachable)
         outdated.formUnion(other.outdated)

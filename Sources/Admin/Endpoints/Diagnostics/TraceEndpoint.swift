@@ -136,7 +136,8 @@ enum TraceEndpoint {
     private static func name(_ id: UInt64, _ request: AdminRequest) throws(Problem) -> TraceName {
         try request.allowQuery("tenant")
         return TraceName(
-            id: id, tenant: try request.tenant(), mayReadPayloads: request.caller.role >= .operator,
+            id: id, tenant: try request.tenant(),
+            mayReadPayloads: request.caller.role.includes(.operator),
             maySeeAllTenants: request.caller.tenant == nil)
     }
 

@@ -10,10 +10,12 @@ export class APIError extends Error {
   /**
    * @param {number} status
    * @param {string} message
+   * @param {string} [code]
    */
-  constructor(status, message) {
+  constructor(status, message, code) {
     super(message);
     this.status = status;
+    this.code = code;
   }
 }
 
@@ -47,7 +49,7 @@ export function segment(name) {
 }
 
 /**
- * Encodes the parameters that have a value. The API does not read `+` as a space, which rules out
+ * Encodes the parameters that have a value. A `+` for a space would be ambiguous, which rules out
  * URLSearchParams.
  * @param {Query} query
  */
@@ -91,7 +93,8 @@ export async function request(method, path, query = {}, body, extraHeaders) {
   }
   if (response.status === statuses.unauthorized) window.dispatchEvent(new Event("keyrefused"));
   const problem = await response.json().catch(() => ({}));
-  throw new APIError(response.status, problem.detail ?? `HTTP status ${response.status}`);
+  throw new APIError(
+    response.status, problem.detail ?? `HTTP status ${response.status}`, problem.code);
 }
 
 /**

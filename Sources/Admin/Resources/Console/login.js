@@ -23,6 +23,7 @@ export function loginPage(signedIn, reason) {
       await signedIn(await get("/whoami"));
     } catch (error) {
       setKey("");
+      if (error instanceof APIError && error.code === "keyExpired") throw error;
       const isMalformed = !(error instanceof APIError);
       if (isMalformed || hasStatus(error, "unauthorized")) {
         throw new Error("This API key is not valid. If it is new in a key file, reload the node.");

@@ -1,6 +1,6 @@
 // Starts the console, and switches between the sign-in page and the other pages.
 
-import { seesCluster, setCaller } from "./access.js";
+import { hasRole, seesCluster, setCaller } from "./access.js";
 import { get, hasStatus } from "./api.js";
 import { closeDialogs } from "./dialog.js";
 import { fill } from "./dom.js";
@@ -16,6 +16,11 @@ const root = /** @type {HTMLElement} */ (document.getElementById("app"));
 /** @param {Caller} caller */
 async function signIn(caller) {
   setCaller(caller);
+  if (!hasRole("viewer")) {
+    setKey("");
+    showLogin(`A key with the role ${caller.role} cannot open the console.`);
+    return;
+  }
   // Without the names of the nodes, the pages show their IDs.
   if (seesCluster()) await loadNodes().catch(() => undefined);
   const session = new AbortController();

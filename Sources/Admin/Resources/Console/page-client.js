@@ -48,7 +48,7 @@ export function clientPage({ query: { client = "" }, tenant, signal }) {
     if (!queue.hasChildNodes()) loadQueue();
     return [
       actions,
-      grid("halves", sessionCard(session), connectionCard(session.connection)),
+      grid("halves", sessionCard(session), connectionCard(session)),
       card({ title: "Subscriptions", actions: subscribe },
         subscriptions.show(session.subscriptions)),
       queueCard,
@@ -118,8 +118,8 @@ function sessionCard(session) {
   }));
 }
 
-/** @param {Connection | undefined} connection */
-function connectionCard(connection) {
+/** @param {SessionDetail} session */
+function connectionCard({ connection, traffic }) {
   return card({ title: "Connection" }, !connection ? empty("The client is offline.") : facts({
     Address: mono(connection.peer),
     Node: seesCluster() ? nodeName(connection.node) : undefined,
@@ -128,6 +128,8 @@ function connectionCard(connection) {
     Protocol: `MQTT ${connection.protocolVersion}${connection.webSocket ? " over WebSocket" : ""}`,
     "Keep-alive": connection.keepAlive > 0 ? `${connection.keepAlive} s` : "off",
     "In flight": `${count(connection.inFlight)} of at most ${count(connection.receiveMaximum)}`,
+    Sent: traffic && `${plural(traffic.messagesIn, "message")}, ${bytes(traffic.bytesIn)}`,
+    Received: traffic && `${plural(traffic.messagesOut, "message")}, ${bytes(traffic.bytesOut)}`,
   }));
 }
 

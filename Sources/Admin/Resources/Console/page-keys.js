@@ -5,7 +5,7 @@ import { request, segment } from "./api.js";
 import { tenantColumns, timeColumn, wordColumn } from "./columns.js";
 import { openDialog, showDialog } from "./dialog.js";
 import { el } from "./dom.js";
-import { capitalized } from "./format.js";
+import { capitalized, moment } from "./format.js";
 import { button, input, select, tenantInput } from "./forms.js";
 import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
@@ -17,6 +17,15 @@ const roles = [
   ["viewer", "viewer: only reads"],
   ["operator", "operator: also publishes, disconnects and bans"],
   ["admin", "admin: also changes users, rules and keys"],
+  ["metrics", "metrics: only reads metrics, for Prometheus"],
+  ["publisher", "publisher: only publishes, for a backend"],
+];
+
+const secondsPerDay = 86400;
+/** @type {[string, string][]} */
+const lifetimes = [
+  ["", "never"], ["1", "in a day"], ["7", "in a week"], ["30", "in 30 days"], ["90", "in 90 days"],
+  ["365", "in a year"],
 ];
 
 /** @param {PageContext} context */
@@ -28,6 +37,9 @@ export function keysPage(context) {
     wordColumn("Role", (key) => key.role),
     ...tenantColumns(),
     timeColumn("Created", (key) => key.createdAt),
+    ["Expires", (key) => (key.expired ? badge("bad", "expired") : moment(key.expiresAt)), "nowrap",
+      (key) => key.expiresAt],
+    timeColumn("Last used", (key) => key.lastUsedAt),
     ["", (key) => button("Delete", () => askToDelete(key, context),
       { style: "danger", subject: key.name }), "actions"],
   ];
@@ -42,11 +54,13 @@ function askForKey({ listedTenant, reload }) {
   openDialog({ title: "Create an API key", action: "Create" }, [
     input("Name", "name", { required: true }, "The audit log shows it with every change."),
     select("Role", "role", roles),
+    select("Expires", "days", lifetimes),
     tenantInput(listedTenant, { placeholder: "All tenants" },
       "Without a tenant, the key is valid for the whole cluster."),
-  ], async ({ name, role, tenant }) => {
+  ], async ({ name, role, tenant, days }) => {
+    const body = { name, role, durationSeconds: days ? Number(days) * secondsPerDay : undefined };
     /** @type {{key: string, warnings?: string[]}} */
-    const { key, warnings } = await request("POST", "/keys", { tenant }, { name, role });
+    const { key, warnings } = await request("POST", "/keys", { tenant }, body);
     reload();
     showDialog(`The key ${name}`,
       el("p", {}, "Copy the key now. It works at once, and cannot be shown again."),

@@ -4,7 +4,7 @@ import { currentTenant, selectTenant } from "./access.js";
 import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { el } from "./dom.js";
-import { count, plural } from "./format.js";
+import { compact, count, plural } from "./format.js";
 import { button, form, input, submitButton } from "./forms.js";
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
@@ -23,8 +23,8 @@ const sources = {
  * @param {(tenant: Tenant) => number | undefined} read
  * @returns {Column<Tenant>}
  */
-const countColumn = (title, page, read) =>
-  [title, (tenant) => link(page, { tenant: tenant.name }, count(read(tenant))), "number", read];
+const countColumn = (title, page, read, format = count) =>
+  [title, (tenant) => link(page, { tenant: tenant.name }, format(read(tenant))), "number", read];
 
 /** @param {Tenant} tenant */
 const hasRecords = ({ users, bans, keys, hasRules }) => hasRules || users + bans + keys > 0;
@@ -37,6 +37,8 @@ export function tenantsPage({ query: { search = "" }, reload }) {
       ({ name }) => name],
     ["Origin", ({ source }) => badge(...sources[source]), undefined, ({ source }) => source],
     countColumn("Connections", "clients", (tenant) => tenant.connections),
+    countColumn("In/s", "usage", (tenant) => tenant.rates?.messagesIn, compact),
+    countColumn("Out/s", "usage", (tenant) => tenant.rates?.messagesOut, compact),
     countColumn("Users", "users", (tenant) => tenant.users),
     countColumn("Bans", "bans", (tenant) => tenant.bans),
     countColumn("API keys", "keys", (tenant) => tenant.keys),
@@ -52,10 +54,10 @@ export function tenantsPage({ query: { search = "" }, reload }) {
     card({}, form("row", (values) => go("tenants", values),
       input("Name contains", "search", { value: search }), submitButton("Search"))),
     card({ title: "Tenants", actions: add },
-      pagedTable("/tenants", {}, columns, "No tenant found.",
+      pagedTable("/tenants", { rates: true }, columns, "No tenant found.",
         (tenant) => (tenant.name.includes(search) ? [tenant] : [])),
       el("small", {}, "A tenant that was never created exists only because a user or a client "
-        + "names it, perhaps by a typing error.")),
+        + "names it, perhaps by a typing error. In/s and Out/s count messages.")),
   ];
 }
 

@@ -24,6 +24,8 @@ import { subscriptionsPage } from "./page-subscriptions.js";
 import { tenantsPage } from "./page-tenants.js";
 import { topicsPage } from "./page-topics.js";
 import { tracePage } from "./page-trace.js";
+import { trafficPage } from "./page-traffic.js";
+import { usagePage } from "./page-usage.js";
 import { usersPage } from "./page-users.js";
 import { whyPage } from "./page-why.js";
 
@@ -94,6 +96,11 @@ export const pages = [
     name: "client", title: "Client", parent: "clients",
     summary: "One session with its connection, subscriptions and queue.",
     scope: "tenant", render: clientPage,
+  },
+  {
+    name: "traffic", title: "Traffic", parent: "clients", isTab: true,
+    summary: "Who has sent (in) or received (out) the most since connecting, on all nodes.",
+    scope: "tenants", render: trafficPage,
   },
   {
     name: "subscriptions", title: "Subscriptions", parent: "clients", isTab: true,
@@ -199,6 +206,11 @@ export const pages = [
     name: "tenants", title: "Tenants", icon: "building",
     summary: "Each tenant has its own clients, topics, users and quotas.",
     scope: "cluster", render: tenantsPage,
+  },
+  {
+    name: "usage", title: "Tenant usage", icon: "chart",
+    summary: "The traffic of one tenant, and how much of its quotas it uses.",
+    scope: "tenant", render: usagePage,
   },
   {
     name: "tenant", title: "Tenant settings", icon: "sliders",

@@ -38,7 +38,7 @@ interface PageContext {
 
 // The parts of the API's responses that the console reads. ../OpenAPI describes them.
 
-type Role = "viewer" | "operator" | "admin";
+type Role = "viewer" | "operator" | "admin" | "metrics" | "publisher";
 interface Caller {
   name?: string; source: "file" | "store" | "local"; role: Role; tenant?: string;
   tenantFromUsername: boolean;
@@ -120,7 +120,13 @@ interface Subscription { filter: string; qos: number; noLocal: boolean; retainAs
 interface Will {
   topic: string; qos: number; retain: boolean; payloadBytes: number; delaySeconds: number;
 }
-interface SessionDetail extends Session { will?: Will; subscriptions: Subscription[] }
+interface Traffic { messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number }
+interface RankedClient extends Traffic {
+  tenant: string; clientID: string; user: string; connectedAt: number;
+}
+interface SessionDetail extends Session {
+  will?: Will; traffic?: Traffic; subscriptions: Subscription[];
+}
 interface Group {
   name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
   queuedMessages: number; queuedBytes: number; group: string; filter: string; strategy?: string;
@@ -143,6 +149,11 @@ type Settings = Record<string, string | number | boolean>;
 interface Tenant {
   name: string; users: number; bans: number; keys: number; hasRules: boolean; connections?: number;
   source: "store" | "file" | "builtIn" | "implicit"; settings: Settings; fileSettings?: Settings;
+  rates?: Traffic;
+}
+interface Quota { name: string; used: number; limit?: number }
+interface TenantUsage extends Gaps {
+  tenant: string; connections: number; rates: Figures; totals: Figures; quotas: Quota[];
 }
 interface TenantDetail extends Tenant { effectiveSettings: Settings; inheritedSettings: Settings }
 interface Setting {
@@ -150,7 +161,10 @@ interface Setting {
   unit?: string; default: Settings[string]; valid: string; choices: string[]; applies: string;
 }
 interface User { tenant: string; name: string; algorithm: string; revision: number }
-interface APIKey { name: string; role: Role; tenant?: string; createdAt: number }
+interface APIKey {
+  name: string; role: Role; tenant?: string; createdAt: number; expiresAt?: number;
+  expired?: boolean; lastUsedAt?: number;
+}
 interface RuleSet {
   tenant?: string; text: string; format: string; byteCount: number; locked?: boolean;
   revision: number;

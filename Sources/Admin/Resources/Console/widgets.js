@@ -35,9 +35,10 @@ export function card({ title, actions }, ...content) {
  * @param {string} value
  * @param {string} note
  * @param {string} page the page with the details
+ * @param {Query} [query]
  */
-export function tile(label, value, note, page) {
-  return el("a", { class: "card tile", href: pageURL(page) },
+export function tile(label, value, note, page, query) {
+  return el("a", { class: "card tile", href: pageURL(page, query) },
     muted(label), el("strong", {}, value), el("small", { class: "muted" }, note));
 }
 

@@ -31,17 +31,21 @@ package enum DataRequest: Equatable, Sendable {
     case publishState(TenantName, key: [UInt8])
     /// A page of the retained messages that match the list's filter. Never sent to another node.
     case retained(AdminList)
+    /// The response is `bytes`, with the result of the attach. Never sent to another node.
+    case prepare(SessionPreparation)
 
     private enum Kind: UInt8 {
         case groups = 1, storedQueue, groupQueue, connectionQueue, disconnectMatching, disconnect
         case expireSessions, expireRetained, publishOnce, publishState
         case retained = 32
+        case prepare = 40
     }
 
     private var kind: Kind {
         switch self {
         case .groups: .groups
         case .retained: .retained
+        case .prepare: .prepare
         case .storedQueue: .storedQueue
         case .groupQueue: .groupQueue
         case .connectionQueue: .connectionQueue
@@ -59,6 +63,7 @@ package enum DataRequest: Equatable, Sendable {
         switch self {
         case .groups(let list), .storedQueue(let list), .groupQueue(let list), .retained(let list):
             list.encode(into: &writer)
+        case .prepare(let session): session.encode(into: &writer)
         case .connectionQueue(let list, let token):
             list.encode(into: &writer)
             writer.append(bigEndian: token)
@@ -88,6 +93,7 @@ package enum DataRequest: Equatable, Sendable {
         switch kind {
         case .groups: self = .groups(try AdminList(bytes, &reader))
         case .retained: self = .retained(try AdminList(bytes, &reader))
+        case .prepare: self = .prepare(try SessionPreparation(bytes, &reader))
         case .storedQueue: self = .storedQueue(try AdminList(bytes, &reader))
         case .groupQueue: self = .groupQueue(try AdminList(bytes, &reader))
         case .connectionQueue:

@@ -29,17 +29,25 @@ package enum DiagnosticRequest: Equatable, Sendable {
     case journal(JournalEntry.Topic, from: UInt64)
     /// See `LastSeenTable`.
     case lastSeen(AdminSessionName)
+    case traffic(AdminConnectionName)
+    case ranking(RankingQuery)
+    /// The worker's counters of one tenant, and its use of every total, whether limited or not.
+    case tenantMetrics(TenantName)
+    /// See `TenantSample.history`.
+    case tenantHistory(TenantName, from: UInt64)
 
     private enum Kind: UInt8 {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
         case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
+        case traffic, ranking, tenantMetrics, tenantHistory
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
     package var requiredVersion: ClusterVersion? {
         switch self {
         case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
-        case .journal(.sinkSamples, _): .budgets
+        case .journal(.sinkSamples, _), .journal(.tenantSamples, _): .budgets
+        case .traffic, .ranking, .tenantMetrics, .tenantHistory: .budgets
         case .recentDrops, .refusals, .usage, .will, .startWatch, .journal, .lastSeen: .isolation
         }
     }
@@ -86,6 +94,19 @@ package enum DiagnosticRequest: Equatable, Sendable {
             writer.append(Kind.startWatch.rawValue)
             name.encode(into: &writer)
             options.encode(into: &writer)
+        case .traffic(let name):
+            writer.append(Kind.traffic.rawValue)
+            name.encode(into: &writer)
+        case .ranking(let query):
+            writer.append(Kind.ranking.rawValue)
+            query.encode(into: &writer)
+        case .tenantMetrics(let tenant):
+            writer.append(Kind.tenantMetrics.rawValue)
+            writer.append(text: tenant.text)
+        case .tenantHistory(let tenant, let time):
+            writer.append(Kind.tenantHistory.rawValue)
+            writer.append(text: tenant.text)
+            writer.append(bigEndian: time)
         case .journal(let topic, let time):
             writer.append(Kind.journal.rawValue)
             writer.append(topic.rawValue)
@@ -114,6 +135,11 @@ package enum DiagnosticRequest: Equatable, Sendable {
         case .will: self = .will(try AdminConnectionName(bytes, &reader))
         case .startWatch:
             self = .startWatch(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))
+        case .traffic: self = .traffic(try AdminConnectionName(bytes, &reader))
+        case .ranking: self = .ranking(try RankingQuery(bytes, &reader))
+        case .tenantMetrics: self = .tenantMetrics(try reader.tenant(bytes))
+        case .tenantHistory:
+            self = .tenantHistory(try reader.tenant(bytes), from: try reader.readUInt64(bytes))
         case .journal:
             guard let topic = JournalEntry.Topic(rawValue: try reader.readUInt8(bytes)) else {
                 throw ByteShortage()

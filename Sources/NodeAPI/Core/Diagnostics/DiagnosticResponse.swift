@@ -26,11 +26,14 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case entries([JournalEntry])
         /// Milliseconds since 1970, or 0.
         case time(UInt64)
+        case traffic(Traffic)
+        case ranking(RankingPage)
+        case tenantMetrics(MetricsSnapshot.Tenant)
     }
 
     private enum Kind: UInt8 {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
-        case recentDrops, refusals, usage, will, entries, time
+        case recentDrops, refusals, usage, will, entries, time, traffic, ranking, tenantMetrics
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -70,6 +73,15 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .time(let time):
             writer.append(Kind.time.rawValue)
             writer.append(bigEndian: time)
+        case .traffic(let traffic):
+            writer.append(Kind.traffic.rawValue)
+            traffic.encode(into: &writer)
+        case .ranking(let page):
+            writer.append(Kind.ranking.rawValue)
+            page.encode(into: &writer)
+        case .tenantMetrics(let tenant):
+            writer.append(Kind.tenantMetrics.rawValue)
+            tenant.encode(into: &writer)
         case .will(let will):
             writer.append(Kind.will.rawValue)
             writer.append(optional: will) { $1.encode(into: &$0) }
@@ -114,6 +126,9 @@ package struct DiagnosticResponse: Equatable, Sendable {
                     return drop
                 })
         case .time: outcome = .time(try reader.readUInt64(bytes))
+        case .traffic: outcome = .traffic(try Traffic(bytes, &reader))
+        case .ranking: outcome = .ranking(try RankingPage(bytes, &reader))
+        case .tenantMetrics: outcome = .tenantMetrics(try MetricsSnapshot.Tenant(bytes, &reader))
         case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
         case .refusals:
             outcome = .refusals(

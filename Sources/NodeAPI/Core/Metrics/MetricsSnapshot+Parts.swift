@@ -72,7 +72,23 @@ extension MetricsSnapshot {
 }
 
 extension MetricsSnapshot.Tenant {
-    func encodeQuotas(into writer: inout ByteWriter) {
+    /// The gauges of the whole node. A quota with the limit 0 is unlimited.
+    package init(_ name: TenantName, _ account: TenantAccount, _ settings: TenantSettings) {
+        self.init(name: name.text)
+        connections = UInt64(account.used(.totalConnections))
+        bufferedBytes = UInt64(clamping: account.bufferedBytes)
+        quotas = ResourceType.allCases.filter { !$0.isRate }.map {
+            .init(resource: $0, used: UInt64(account.used($0)), limit: UInt64($0.limit(settings)))
+        }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(text: name)
+        writer.append(bigEndian: connections)
+        MetricsSnapshot.append(counts: events, to: &writer)
+        MetricsSnapshot.append(counts: drops, to: &writer)
+        writer.append(bigEndian: bytesIn)
+        writer.append(bigEndian: bytesOut)
         var rows = quotas.map { ($0.resource.rawValue, $0.used, $0.limit) }
         if bufferedBytes > 0 { rows.append((.max, bufferedBytes, 0)) }
         writer.append(list: rows) {
@@ -83,7 +99,13 @@ extension MetricsSnapshot.Tenant {
     }
 
     /// Skips a resource that only a later release knows.
-    mutating func decodeQuotas(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        self.init(name: try reader.text(bytes))
+        connections = try reader.readUInt64(bytes)
+        events = try MetricsSnapshot.counts(bytes, &reader)
+        drops = try MetricsSnapshot.counts(bytes, &reader)
+        bytesIn = try reader.readUInt64(bytes)
+        bytesOut = try reader.readUInt64(bytes)
         let rows = try reader.list(bytes) { reader throws(ByteShortage) in
             try (reader.readUInt8(bytes), reader.readUInt64(bytes), reader.readUInt64(bytes))
         }

@@ -69,15 +69,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: worker.rawValue)
         writer.append(list: values) { $0.append(bigEndian: $1) }
-        writer.append(list: tenants) { writer, tenant in
-            writer.append(text: tenant.name)
-            writer.append(bigEndian: tenant.connections)
-            Self.append(counts: tenant.events, to: &writer)
-            Self.append(counts: tenant.drops, to: &writer)
-            writer.append(bigEndian: tenant.bytesIn)
-            writer.append(bigEndian: tenant.bytesOut)
-            tenant.encodeQuotas(into: &writer)
-        }
+        writer.append(list: tenants) { $1.encode(into: &$0) }
         writer.append(bigEndian: aggregatedTenants)
         writer.append(list: listeners) { $1.encode(into: &$0) }
         writer.append(list: replicas) { $1.encode(into: &$0) }
@@ -99,14 +91,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
         // Another release may have fewer or more metrics.
         for index in values.indices where index < received.count { values[index] = received[index] }
         tenants = try reader.list(bytes) { reader throws(ByteShortage) in
-            var tenant = Tenant(name: try reader.text(bytes))
-            tenant.connections = try reader.readUInt64(bytes)
-            tenant.events = try Self.counts(bytes, &reader)
-            tenant.drops = try Self.counts(bytes, &reader)
-            tenant.bytesIn = try reader.readUInt64(bytes)
-            tenant.bytesOut = try reader.readUInt64(bytes)
-            try tenant.decodeQuotas(bytes, &reader)
-            return tenant
+            try Tenant(bytes, &reader)
         }
         aggregatedTenants = try reader.readUInt32(bytes)
         listeners = try reader.list(bytes) { reader throws(ByteShortage) in

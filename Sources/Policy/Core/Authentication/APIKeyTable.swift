@@ -43,6 +43,10 @@ package struct APIKeyTable: Equatable, Sendable {
             guard entries.count < Self.keysMax else {
                 throw line.error("exceeds the limit of \(Self.keysMax) keys", "remove unused keys")
             }
+            if entry.role == .metrics, entry.tenant != nil {
+                warnings.add(
+                    line.error("has a tenant, so it cannot read metrics", "remove the tenant"))
+            }
             entries.append(entry)
         }
         self.entries = entries
@@ -60,7 +64,7 @@ package struct APIKeyTable: Equatable, Sendable {
             let digest = parts[2].hexDecoded, digest.count == 32
         else { throw line.error("is not of the form NAME:sha256:DIGEST[:ROLE[:TENANT]]", remedy) }
         guard let role = parts.count > 3 ? APIRole(rawValue: parts[3]) : .admin else {
-            throw line.error("has an unknown role", "use viewer, operator or admin")
+            throw line.error("has an unknown role", "use \(APIRole.choices)")
         }
         let tenant = parts.count > 4 ? TenantName(parts[4]) : nil
         guard parts.count <= 4 || tenant != nil else {

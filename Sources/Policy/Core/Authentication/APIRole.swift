@@ -1,19 +1,31 @@
-/// What an API key may do. Each role includes the roles before it.
-package enum APIRole: String, CaseIterable, Comparable, Codable, Sendable {
+/// What an API key may do.
+///
+/// ```
+///   admin ── operator ─┬─ viewer ── metrics
+///                      └─ publisher
+/// ```
+package enum APIRole: String, CaseIterable, Codable, Sendable {
     /// Reads state, but changes nothing.
     case viewer
     /// Also acts on clients and messages, and does routine maintenance.
     case `operator`
     /// Also changes who has access, and the members of the cluster.
     case admin
+    /// Only reads metrics.
+    case metrics
+    /// Only publishes messages.
+    case publisher
 
-    package static func < (left: APIRole, right: APIRole) -> Bool { left.rank < right.rank }
+    /// The names, for help and error messages.
+    package static let choices = "viewer, operator, admin, metrics or publisher"
 
-    private var rank: Int {
+    /// Whether this role may do all that `other` may.
+    package func includes(_ other: APIRole) -> Bool {
         switch self {
-        case .viewer: 0
-        case .operator: 1
-        case .admin: 2
+        case .admin: true
+        case .operator: other != .admin
+        case .viewer: other == .viewer || other == .metrics
+        case .metrics, .publisher: other == self
         }
     }
 }

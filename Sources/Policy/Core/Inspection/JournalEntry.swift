@@ -8,7 +8,7 @@ package struct JournalEntry: Equatable, Sendable {
         /// Warnings and errors have a journal of their own, so that other lines do not displace
         /// them.
         case logLines, logWarnings
-        case safeguards, sinkSamples
+        case safeguards, sinkSamples, tenantSamples
     }
 
     /// Milliseconds since 1970.

@@ -4,6 +4,7 @@ import Base
 ///
 /// ```
 ///   value:  SHA-256 of the key, 32 bytes | role u8 | created at u64 (milliseconds since 1970)
+///           | expires at u64 | last used at u64     (0 for none; both absent if both are 0)
 /// ```
 package struct StoredAPIKey: StoredRecord {
     package static let kind = StoredKind.apiKey
@@ -16,6 +17,9 @@ package struct StoredAPIKey: StoredRecord {
     /// The SHA-256 digest of the key.
     package var digest: [UInt8]
     package var createdAt: WallTime
+    /// The key is refused from this time on, but stays stored.
+    package var expiresAt: WallTime?
+    package var lastUsedAt: WallTime?
 
     package init(
         tenant: TenantName?, name: String, role: APIRole, digest: [UInt8], createdAt: WallTime
@@ -31,7 +35,17 @@ package struct StoredAPIKey: StoredRecord {
 
     package var key: StoredKey { .apiKey(name, in: tenant) }
 
+    /// The cluster version from which every node understands the record.
+    package var version: ClusterVersion {
+        role.includes(.viewer) && expiresAt == nil && lastUsedAt == nil ? .legacy : .budgets
+    }
+
+    package func isExpired(at now: WallTime) -> Bool { expiresAt.map { $0 <= now } ?? false }
+
     package var problem: String? {
+        if role == .metrics, tenant != nil {
+            return "metrics cover all tenants, so a key with the role metrics cannot have a tenant"
+        }
         guard TenantName(name) != nil else {
             return "a key name must have 1 to 64 letters, digits, '-', '_' and '.', and cannot "
                 + "begin with '-' or '.'"
@@ -40,7 +54,11 @@ package struct StoredAPIKey: StoredRecord {
     }
 
     package var value: [UInt8] {
-        digest + [role.storedByte] + createdAt.milliseconds.bigEndianBytes
+        let later = expiresAt == nil && lastUsedAt == nil ? [] : [expiresAt, lastUsedAt]
+        let times: [UInt8] = ([createdAt] + later).flatMap {
+            ($0?.milliseconds ?? 0).bigEndianBytes
+        }
+        return digest + [role.storedByte] + times
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
@@ -52,6 +70,11 @@ package struct StoredAPIKey: StoredRecord {
             tenant: key.tenant, name: String(decoding: key.name, as: UTF8.self), role: role,
             digest: Array(value.prefix(Self.digestBytes)),
             createdAt: WallTime(milliseconds: createdAt))
+        let later = value.dropFirst(Self.digestBytes + 9)
+        guard later.count >= 16 else { return }
+        let times = [later, later.dropFirst(8)].map { UInt64(bigEndianBytes: $0) }
+            .map { $0 == 0 ? nil : WallTime(milliseconds: $0) }
+        (expiresAt, lastUsedAt) = (times[0], times[1])
     }
 }
 
@@ -61,6 +84,8 @@ extension APIRole {
         case .viewer: 1
         case .operator: 2
         case .admin: 3
+        case .metrics: 4
+        case .publisher: 5
         }
     }
 }

@@ -5,7 +5,7 @@ import Base
 /// ```
 ///   batch:   count u16 | changes
 ///   change:  key: length u16, bytes | condition u8 | revision u64 (condition 3 only)
-///            | is put u8 | value: length u32, bytes (put only)
+///            | 0 delete, 1 put, 2 annotate u8 | value: length u32, bytes (not for a delete)
 /// ```
 package struct StoredChange: Equatable, Sendable {
     /// What must be true of the record for the batch to be applied.
@@ -30,6 +30,8 @@ package struct StoredChange: Equatable, Sendable {
     /// Nil deletes the record.
     let value: [UInt8]?
     let condition: Condition
+    /// See `annotate`.
+    var keepsRevision = false
 
     /// Creates or replaces a record. Throws if the record is invalid. Rules are parsed for that.
     package static func put(
@@ -37,6 +39,14 @@ package struct StoredChange: Equatable, Sendable {
     ) throws(StoredRecordError) -> StoredChange {
         if let problem = record.problem { throw StoredRecordError(description: problem) }
         return StoredChange(key: record.key, value: record.value, condition: condition)
+    }
+
+    /// Replaces the record that has `revision`, and keeps that revision. What a node notes in a
+    /// record thus never fails an operator's condition. Before `ClusterVersion.budgets` it is a put.
+    package static func annotate(_ record: some StoredRecord, revision: UInt64) -> StoredChange {
+        StoredChange(
+            key: record.key, value: record.value, condition: .revision(revision),
+            keepsRevision: true)
     }
 
     /// Deletes a record. Unless the condition says otherwise, the record need not exist.
@@ -66,7 +76,7 @@ package struct StoredChange: Equatable, Sendable {
                 writer.append(3)
                 writer.append(bigEndian: revision)
             }
-            writer.append(change.value == nil ? 0 : 1)
+            writer.append(change.value == nil ? 0 : change.keepsRevision ? 2 : 1)
             if let value = change.value { writer.append(lengthPrefixed32: value.span.bytes) }
         }
     }
@@ -88,9 +98,11 @@ package struct StoredChange: Equatable, Sendable {
             case 3: condition = .revision(try reader.readUInt64(bytes))
             default: throw ByteShortage()
             }
-            let isPut = try reader.readUInt8(bytes) != 0
-            let value = isPut ? bytes.array(try reader.takeLengthPrefixed32(bytes)) : nil
-            batch.append(StoredChange(key: key, value: value, condition: condition))
+            let action = try reader.readUInt8(bytes)
+            let value = action != 0 ? bytes.array(try reader.takeLengthPrefixed32(bytes)) : nil
+            batch.append(
+                StoredChange(
+                    key: key, value: value, condition: condition, keepsRevision: action == 2))
         }
         return batch
     }

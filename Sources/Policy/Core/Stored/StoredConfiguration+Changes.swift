@@ -28,7 +28,7 @@ extension StoredConfiguration {
             existed.append(current != nil)
         }
         let effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)
-        commit(effective, write)
+        commit(effective, annotates: version >= .budgets, write)
         return .applied(revision: revision, existed: existed)
     }
 
@@ -58,7 +58,8 @@ extension StoredConfiguration {
         }
     }
 
-    private mutating func commit(_ changes: [StoredChange], _ write: Write) {
+    private mutating func commit(_ changes: [StoredChange], annotates: Bool = false, _ write: Write)
+    {
         guard !changes.isEmpty else { return }
         revisions.last += 1
         let revision = revisions.last
@@ -69,7 +70,11 @@ extension StoredConfiguration {
                 restrictions.add(revision, for: change.key.tenant)
             }
             revisions[change.key.kind] = revision
-            let value = change.value.map { revision.bigEndianBytes + $0 }
+            var written = revision
+            if annotates, change.keepsRevision, case .revision(let kept) = change.condition {
+                written = kept
+            }
+            let value = change.value.map { written.bigEndianBytes + $0 }
             set(key, of: change.key.kind, to: value)
             write(key, value)
         }

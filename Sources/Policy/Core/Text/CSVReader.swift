@@ -17,6 +17,11 @@ package struct CSVReader {
     package struct Row {
         package let line: TextLine
         package let cells: [Cell]
+
+        package init(line: TextLine, cells: [Cell]) {
+            self.line = line
+            self.cells = cells
+        }
     }
 
     package static let delimiters = Array(",;\t|".utf8)

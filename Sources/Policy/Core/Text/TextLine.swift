@@ -18,6 +18,12 @@ package struct TextLine: Sendable {
     package let number: Int
     package let text: String
 
+    package init(path: String, number: Int, text: String) {
+        self.path = path
+        self.number = number
+        self.text = text
+    }
+
     /// An error or a warning about this line.
     package func error(_ problem: String, _ remedy: String) -> PolicyFileError {
         PolicyFileError(path: path, line: number, problem: problem, remedy: remedy)

@@ -13,9 +13,13 @@ package final class NodeJournal: Sendable {
     }
 
     private let countMax: Int
+    private let bytesMax: Int
     private let contents = Guarded(Contents())
 
-    package init(countMax: Int = .max) { self.countMax = countMax }
+    package init(countMax: Int = .max, bytesMax: Int = NodeJournal.bytesMax) {
+        self.countMax = countMax
+        self.bytesMax = bytesMax
+    }
 
     package convenience init(_ entries: [JournalEntry]) {
         self.init()
@@ -26,7 +30,7 @@ package final class NodeJournal: Sendable {
         contents.withLock { contents in
             contents.entries.append(entry)
             contents.byteCount += entry.byteCount
-            while contents.entries.count > countMax || contents.byteCount > Self.bytesMax {
+            while contents.entries.count > countMax || contents.byteCount > bytesMax {
                 contents.byteCount -= contents.entries.removeFirst().byteCount
             }
             // A slice keeps its removed elements alive.

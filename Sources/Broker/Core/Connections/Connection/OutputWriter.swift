@@ -44,6 +44,13 @@ struct OutputWriter: ~Copyable {
         cursor.pointee.written &+= count
     }
 
+    /// Like `wrote`, for PUBLISH packets.
+    @inline(__always)
+    func wrote(_ count: Int, messages: Int, _ session: SessionHandle) {
+        wrote(count, session)
+        session.pointee.traffic.messagesOut &+= UInt64(truncatingIfNeeded: messages)
+    }
+
     /// Writes the packet that `encode` produces. Returns false if `encode` produced no bytes.
     mutating func writePacket(
         _ session: SessionHandle, _ encode: (inout ByteWriter) -> Void
@@ -107,6 +114,7 @@ struct OutputWriter: ~Copyable {
             tracer.sent(bytes, shared: shared, session)
         }
         sent.count(written &+ sharedCount, session)
+        session.pointee.traffic.bytesOut &+= UInt64(truncatingIfNeeded: written &+ sharedCount)
         let isBacklog =
             (cursor.pointee.before &+ written >= OutputBacklogs.bytesMin || isShared)
             && session.pointee.phase == .live

@@ -16,10 +16,11 @@ extension Worker {
         input.beginReading(index)
         let isTraced = output.tracer != nil
         if isTraced { traceInput(bytes, session) }
+        let publishesBefore = metrics.publishesIn
         let consumed = handlePackets(bytes, session)
         if isTraced { output.tracer?.consumed(consumed, session) }
         input.endReading()
-        sessions.received.count(consumed, session)
+        sessions.countInput(consumed, messages: metrics.publishesIn &- publishesBefore, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }

@@ -14,7 +14,7 @@ struct LocalSessionTable: ~Copyable {
     private(set) var nameBytes = 0
     private var coldStateCount = 0
     private(set) var countByListener = CounterRow()
-    var received = TrafficCounters()
+    private(set) var received = TrafficCounters()
 
     /// `seed` chooses the first generation. A message for a connection of an earlier node epoch
     /// is then unlikely to match a connection of this one.
@@ -99,6 +99,14 @@ struct LocalSessionTable: ~Copyable {
         else { return }
         session.pointee.optionalState = cold.queueState.map { .stored($0) } ?? .none
         coldStateCount -= 1
+    }
+
+    /// Counts the packets of one read.
+    @inline(__always)
+    mutating func countInput(_ bytes: Int, messages: UInt64, _ session: SessionHandle) {
+        received.count(bytes, session)
+        session.pointee.traffic.bytesIn &+= UInt64(truncatingIfNeeded: bytes)
+        session.pointee.traffic.messagesIn &+= messages
     }
 
     // MARK: Memory

@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 
 /// One connection and its session, stored in a cell of the worker's slab.
@@ -20,6 +21,8 @@ struct Session: ~Copyable {
     var pause = InputPause()
     let listener: UInt16
     let generation: UInt32
+    /// Since the connection was accepted.
+    var traffic = Traffic()
     var windows: InflightWindows
     var connection: ConnectionKey
 

@@ -123,7 +123,7 @@ extension Worker {
                 of: options.packetID.bigEndian, toByteOffset: frame.packetIDOffset,
                 as: UInt16.self)
         }
-        output.wrote(frame.count, session)
+        output.wrote(frame.count, messages: 1, session)
         recordOutput(session, frame.count)
         return true
     }
@@ -234,7 +234,7 @@ extension Worker {
                 (destination + encoding.headerSize).copyMemory(
                     from: payload, byteCount: message.payload.count)
             }
-            output.wrote(inPlace, session)
+            output.wrote(inPlace, messages: 1, session)
             if byReference { writeLargePayload(&message, session) }
             recordOutput(session, encoding.totalSize)
             return true

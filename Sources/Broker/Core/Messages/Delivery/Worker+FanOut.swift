@@ -143,7 +143,7 @@ extension Worker {
                 continue
             }
             frame.copy(to: output.reserve(frame.count, session))
-            output.wrote(frame.count, session)
+            output.wrote(frame.count, messages: 1, session)
             copied &+= 1
             copiedBytes &+= frame.count
             checkOutput(session)

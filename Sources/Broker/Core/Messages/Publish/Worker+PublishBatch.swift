@@ -210,7 +210,7 @@ extension Worker {
                 }
                 session.pointee.windows.pacer.recordSent(bytes: packets.count, now: now)
             }
-            output.wrote(packets.count, session)
+            output.wrote(packets.count, messages: count, session)
             checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(count &* receivers.count)

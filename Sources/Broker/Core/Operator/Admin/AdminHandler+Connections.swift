@@ -21,7 +21,7 @@ extension AdminHandler {
                 selected = subscriptions(session, selector)
                 if selected.isEmpty { return true }
             }
-            var found = summary(session)
+            var found = AdminSession(session, at: worker.address)
             if list.search.listsSubscriptions { found.subscriptions = selected }
             page.sessions.append(found)
             bytes += found.clientID.count + found.user.count
@@ -106,20 +106,6 @@ extension AdminHandler {
         }
         return selected
     }
-
-    private func summary(_ session: SessionHandle) -> AdminSession {
-        var summary = AdminSession(clientID: session.pointee.clientID)
-        summary.user = session.pointee.principal
-        summary.isOnline = true
-        summary.isStored = session.pointee.windows.isStored
-        summary.owner = AdminSession.Owner(address: worker.address, token: session.token)
-        summary.node = worker.address.node
-        summary.hasWill = session.pointee.cold?.will.message != nil
-        summary.subscriptionCount = UInt32(session.pointee.filters.count)
-        summary.queuedMessages = UInt32(session.pointee.windows.queue.count)
-        summary.queuedBytes = UInt64(session.pointee.windows.queue.byteCount)
-        return summary
-    }
 }
 
 extension AdminList {
@@ -131,5 +117,20 @@ extension AdminList {
         else { return false }
         guard let network = search.network else { return true }
         return session.pointee.peerAddress.map(network.contains) ?? false
+    }
+}
+
+extension AdminSession {
+    fileprivate init(_ session: SessionHandle, at address: WorkerAddress) {
+        self.init(clientID: session.pointee.clientID)
+        user = session.pointee.principal
+        isOnline = true
+        isStored = session.pointee.windows.isStored
+        owner = Owner(address: address, token: session.token)
+        node = address.node
+        hasWill = session.pointee.cold?.will.message != nil
+        subscriptionCount = UInt32(session.pointee.filters.count)
+        queuedMessages = UInt32(session.pointee.windows.queue.count)
+        queuedBytes = UInt64(session.pointee.windows.queue.byteCount)
     }
 }

@@ -15,7 +15,7 @@ enum DataStep {
     case retained(RetainPosition, isWildcard: Bool)
     case publishOnce
     case publishState
-    /// The command or query of a `ConnectorRequest`.
+    /// The command or query of a `ConnectorRequest` or a `SessionPreparation`.
     case connector
 }
 
@@ -24,6 +24,7 @@ extension AdminHandler {
     func carryOut(_ request: DataRequest, _ ticket: UInt64) {
         switch request {
         case .groups(let list): listGroups(list, ticket)
+        case .prepare(let session): prepare(session, ticket)
         case .storedQueue(let list): peekStored(list, isGroup: false, ticket)
         case .groupQueue(let list): peekStored(list, isGroup: true, ticket)
         case .connectionQueue(let list, let token): peekConnection(list, token: token, ticket)

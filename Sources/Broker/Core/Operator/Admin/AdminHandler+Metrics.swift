@@ -129,19 +129,9 @@ extension AdminHandler {
     }
 
     private func fillTenants(_ snapshot: inout MetricsSnapshot) {
-        let totals = worker.events.totals(of: worker.tenants)
         for index in worker.tenants.slotsForMetrics {
-            let record = worker.tenants[TenantSlot(index)]
-            var tenant = MetricsSnapshot.Tenant(name: record.pointee.name.text)
-            tenant.connections = UInt64(record.pointee.account.used(.totalConnections))
-            tenant.bytesIn = worker.sessions.received.byTenant[Int(index)]
-            tenant.bytesOut = worker.output.sent.byTenant[Int(index)]
-            tenant.bufferedBytes = UInt64(clamping: record.pointee.account.bufferedBytes)
-            tenant.quotas = Self.quotas(of: record)
-            if let row = totals.tenants[record.pointee.name] {
-                tenant.events = Self.counted(row.events)
-                tenant.drops = Self.counted(row.drops)
-            }
+            var tenant = metrics(of: TenantSlot(index))
+            tenant.quotas.removeAll { $0.limit == 0 }
             if snapshot.tenants.count < NodeRequestLimits.tenantsInMetrics {
                 snapshot.tenants.append(tenant)
             } else {
@@ -150,22 +140,21 @@ extension AdminHandler {
         }
     }
 
-    private static func quotas(
-        of tenant: UnsafeMutablePointer<TenantRecord>
-    ) -> [MetricsSnapshot.Quota] {
-        ResourceType.allCases.compactMap { resource in
-            let limit = resource.limit(tenant.pointee.settings)
-            guard limit > 0, !resource.isRate else { return nil }
-            return MetricsSnapshot.Quota(
-                resource: resource, used: UInt64(tenant.pointee.account.used(resource)),
-                limit: UInt64(limit))
-        }
+    private func metrics(of slot: TenantSlot) -> MetricsSnapshot.Tenant {
+        let record = worker.tenants[slot]
+        var tenant = MetricsSnapshot.Tenant(
+            record.pointee.name, record.pointee.account, record.pointee.settings)
+        tenant.bytesIn = worker.sessions.received.byTenant[Int(slot.index)]
+        tenant.bytesOut = worker.output.sent.byTenant[Int(slot.index)]
+        (tenant.events, tenant.drops) = worker.events.counts(of: slot)
+        return tenant
     }
 
-    private static func counted(_ values: [UInt64]) -> [UInt8: UInt64] {
-        var counts: [UInt8: UInt64] = [:]
-        for (index, value) in values.enumerated() where value > 0 { counts[UInt8(index)] = value }
-        return counts
+    /// A tenant may have stored data although this worker has never served it.
+    func metrics(of name: TenantName) -> MetricsSnapshot.Tenant {
+        if let slot = worker.tenants.slot(of: name) { return metrics(of: slot) }
+        let account = worker.options.accounts.all[name] ?? TenantAccount()
+        return MetricsSnapshot.Tenant(name, account, worker.tenants.settings(for: name))
     }
 
     private func fillMemory(_ snapshot: inout MetricsSnapshot) {

@@ -49,6 +49,15 @@ extension AdminHandler {
             withConnection(name, ticket) { session in
                 finish(.will(session.pointee.cold?.will.message.map { WillSummary($0) }))
             }
+        case .traffic(let name):
+            withConnection(name, ticket) { finish(.traffic($0.pointee.traffic)) }
+        case .ranking(let query):
+            let own = worker.address.worker
+            finish(.ranking(RankingPage(query, of: own, worker.sessions, worker.tenants)))
+        case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
+        case .tenantHistory(let name, let time):
+            let journal = worker.port.journal(.tenantSamples)
+            finish(.entries(TenantSample.history(of: name, from: time, in: journal)))
         case .journal(let topic, let time):
             guard let journal = worker.port.journal(topic) else {
                 return respond(ticket, .refused(.starting))

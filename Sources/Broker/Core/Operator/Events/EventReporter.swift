@@ -98,6 +98,18 @@ package struct EventReporter: ~Copyable {
         tenants.totals(of: queue.metrics)
     }
 
+    /// One tenant's counts that are not 0, by the number of their kind or reason.
+    func counts(of tenant: TenantSlot) -> (events: [UInt8: UInt64], drops: [UInt8: UInt64]) {
+        var (events, drops) = ([UInt8: UInt64](), [UInt8: UInt64]())
+        for kind in EventKind.allCases where queue.metrics.value(kind, tenant) > 0 {
+            events[kind.rawValue] = queue.metrics.value(kind, tenant)
+        }
+        for reason in DropReason.allCases where queue.metrics.value(reason, tenant) > 0 {
+            drops[reason.rawValue] = queue.metrics.value(reason, tenant)
+        }
+        return (events, drops)
+    }
+
     /// The number of records that were discarded because the queue was full.
     var discardedCount: Int { queue.overflowed + platform.overflowed }
 

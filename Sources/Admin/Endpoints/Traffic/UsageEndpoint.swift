@@ -1,0 +1,70 @@
+import Base
+import JSONCoding
+import NodeAPI
+import Policy
+
+/// Endpoints for a tenant's traffic and its use of quotas, in the whole cluster.
+enum UsageEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/tenants/{name}/usage", role: .viewer, scope: .tenant, usage),
+        Route("GET", "/api/v1/tenants/{name}/history", role: .viewer, scope: .tenant, history),
+    ]
+
+    static func usage(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let name = try request.tenant(named: request.parameters[0])
+        var responses = try await request.client.askEveryWorker(.tenantMetrics(name))
+        let samples = try await request.client.askEveryNode(
+            .tenantHistory(name, from: recentTime(request)))
+        responses.addMissingNodes(of: samples)
+        var total = MetricsSnapshot.Tenant(name: name.text)
+        // Every worker reports the gauges of its whole node.
+        var nodes: [NodeID: MetricsSnapshot.Tenant] = [:]
+        for case (let node, .tenantMetrics(let part)) in responses.outcomes {
+            total.add(part)
+            nodes[node] = part
+        }
+        let settings = request.configurationStore.tenants.settings(for: name)
+        let records = quota(
+            "TotalStoredRecordBytes",
+            used: UInt64(try request.storedConfiguration().memoryBytes(of: name)),
+            limit: UInt64(settings.totalStoredRecordBytes))
+        return responses.response([
+            "tenant": .text(name.text),
+            "connections": .number(nodes.values.reduce(0) { $0 &+ $1.connections }),
+            "totals": total.traffic.json.adding(["dropped": .number(total.dropCount)]),
+            "rates": TenantSample(of: name, in: samples.newestEntries).ratesJSON,
+            "quotas": .list(fullest(nodes.values.flatMap(\.quotas)) + [records]),
+        ])
+    }
+
+    static func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("since")
+        let name = try request.tenant(named: request.parameters[0])
+        return try await MonitorEndpoint.history({ .tenantHistory(name, from: $0) }, request) {
+            let sum = TenantSample(of: name, in: $0)
+            return ["rates": sum.ratesJSON, "gauges": ["connections": .number(sum.connections)]]
+        }
+    }
+
+    /// Samples from before this time do not count as current.
+    static func recentTime(_ request: AdminRequest) -> UInt64 {
+        let now = request.wallTime.milliseconds
+        return now - min(now, 3 * MonitorLimits.sampleMilliseconds)
+    }
+
+    /// Each node enforces a quota by its own count, so the node that is nearest to it matters.
+    private static func fullest(_ quotas: [MetricsSnapshot.Quota]) -> [JSONValue] {
+        func rank(_ quota: MetricsSnapshot.Quota) -> (Double, UInt64) {
+            (quota.limit == 0 ? -1 : Double(quota.used) / Double(quota.limit), quota.used)
+        }
+        return ResourceType.allCases.compactMap { resource in
+            quotas.filter { $0.resource == resource }.max { rank($0) < rank($1) }
+                .map { quota(resource.name, used: $0.used, limit: $0.limit) }
+        }
+    }
+
+    private static func quota(_ name: String, used: UInt64, limit: UInt64) -> JSONValue {
+        .fields(["name": .text(name), "used": .number(used), "limit": .nonZero(limit)])
+    }
+}

@@ -1,0 +1,42 @@
+// The connected clients with the most traffic.
+
+import { get } from "./api.js";
+import { clientColumn, numberColumn, tenantColumns, textColumn, timeColumn } from "./columns.js";
+import { bytes, count } from "./format.js";
+import { switcher } from "./forms.js";
+import { live, slowRefreshMilliseconds } from "./live.js";
+import { go } from "./location.js";
+import { gapNotice } from "./nodes.js";
+import { table } from "./table.js";
+import { card } from "./widgets.js";
+
+const shownClientsMax = 50;
+
+/** @type {Record<string, keyof Traffic>} */
+const counters = {
+  "Messages in": "messagesIn", "Messages out": "messagesOut",
+  "Bytes in": "bytesIn", "Bytes out": "bytesOut",
+};
+
+/** @param {PageContext} context */
+export function trafficPage({ query, listedTenant: tenant, signal }) {
+  const titles = Object.keys(counters);
+  const chosen = titles.find((title) => counters[title] === query.sort) ?? titles[0];
+  /** @type {Column<RankedClient>[]} */
+  const columns = [
+    clientColumn,
+    ...tenantColumns(),
+    textColumn("User", (client) => client.user || undefined),
+    timeColumn("Connected", (client) => client.connectedAt),
+    ...Object.entries(counters).map(([title, name]) => numberColumn(title,
+      (/** @type {Traffic} */ client) => client[name], name.startsWith("bytes") ? bytes : count)),
+  ];
+  const scope = tenant ? { tenant } : { allTenants: true };
+  /** @type {() => Promise<ListPage<RankedClient>>} */
+  const load = () => get("/traffic", { ...scope, sort: counters[chosen], limit: shownClientsMax });
+  const chooser = switcher("Sort by", titles, chosen,
+    (title) => go("traffic", { tenant, sort: counters[title] }));
+  return card({ title: `The top ${shownClientsMax}`, actions: chooser }, live(signal, load,
+    (list) => [gapNotice(list), table(columns, list.items, "No client is connected.")],
+    slowRefreshMilliseconds));
+}

@@ -1,0 +1,65 @@
+import ArgumentParser
+import JSONCoding
+
+/// The subcommands that show what tenants use.
+extension TenantsCommand {
+    /// `apus ctl tenants top`.
+    struct Top: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the tenants with the most traffic per second.")
+
+        @OptionGroup var ranking: RankingOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            var pages = PageOptions()
+            (pages.all, pages.limit, pages.cursor) = (true, ranking.limit, nil)
+            let all = try pages.list(client, APIPath("tenants").with(["rates": "true"]), [:])
+            let rows = try all.json.items("items").map {
+                ($0["rates"] ?? [:]).adding(["name": $0["name"], "connections": $0["connections"]])
+            }
+            let top = Array(rows.sorted { rate($0) > rate($1) }.prefix(ranking.limit))
+            let table = CtlReport.table(
+                top,
+                [
+                    "TENANT": "name", "CLIENTS": "connections", "MESSAGES-IN/S": "messagesIn",
+                    "MESSAGES-OUT/S": "messagesOut", "BYTES-IN/S": "bytesIn",
+                    "BYTES-OUT/S": "bytesOut", "DROPPED/S": "dropped",
+                ])
+            return CtlReport(json: ["items": .list(top)], text: table, notes: all.notes)
+        }
+
+        private func rate(_ row: JSONValue) -> Double {
+            let value = row[ranking.sort.rawValue]
+            if case .decimal(let rate) = value { return rate }
+            return Double(value?.integer ?? 0)
+        }
+    }
+
+    /// `apus ctl tenants usage`.
+    struct Usage: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a tenant's traffic, and how much of its quotas it uses.")
+
+        @Argument var name: String
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let usage = try client.send(.get, APIPath("tenants", name, "usage"))
+            let traffic = (RankingOptions.Counter.allCases.map(\.rawValue) + ["dropped"]).map {
+                counter in
+                [counter] + ["rates", "totals"].map { (usage[$0] ?? .null).cell(counter) }
+            }
+            let parts = [
+                "Connected clients: \(usage.cell("connections"))",
+                CtlReport.table([["TRAFFIC", "PER-SECOND", "TOTAL"]] + traffic),
+                CtlReport.table(
+                    try usage.items("quotas"), ["QUOTA": "name", "USED": "used", "LIMIT": "limit"]),
+            ]
+            let missing = NodeNames.ifAllowed(client).apply(to: usage).missingTraffic
+            return CtlReport(
+                json: usage, text: parts.joined(separator: "\n\n"),
+                notes: try client.warnings(ifUnknown: name) + missing)
+        }
+    }
+}

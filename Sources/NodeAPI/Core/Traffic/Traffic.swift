@@ -1,0 +1,61 @@
+import Base
+import Policy
+
+/// What a connection or a tenant has sent to the broker ("in") and received from it ("out").
+///
+/// Bytes are those of all MQTT packets, without TLS and WebSocket framing. Every connection holds
+/// one, so it must not grow. It is encoded as one u64 for each `Counter`.
+package struct Traffic: Equatable, Sendable, BitwiseCopyable {
+    /// One of the counters. Its name is that in the HTTP API, and its number travels between nodes.
+    package enum Counter: UInt8, CaseIterable, Sendable {
+        case messagesIn, messagesOut, bytesIn, bytesOut
+    }
+
+    package var messagesOut: UInt64 = 0
+    package var bytesOut: UInt64 = 0
+    package var messagesIn: UInt64 = 0
+    package var bytesIn: UInt64 = 0
+
+    package init() {}
+
+    package subscript(counter: Counter) -> UInt64 {
+        get {
+            switch counter {
+            case .messagesIn: messagesIn
+            case .messagesOut: messagesOut
+            case .bytesIn: bytesIn
+            case .bytesOut: bytesOut
+            }
+        }
+        set {
+            switch counter {
+            case .messagesIn: messagesIn = newValue
+            case .messagesOut: messagesOut = newValue
+            case .bytesIn: bytesIn = newValue
+            case .bytesOut: bytesOut = newValue
+            }
+        }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        for counter in Counter.allCases { writer.append(bigEndian: self[counter]) }
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        for counter in Counter.allCases { self[counter] = try reader.readUInt64(bytes) }
+    }
+}
+
+extension MetricsSnapshot.Tenant {
+    /// Its messages in are those that were routed, whatever their origin.
+    package var traffic: Traffic {
+        let pushes: [EventKind] = [.qos0Pushed, .qos1Pushed, .qos2Pushed]
+        var traffic = Traffic()
+        traffic.messagesIn = events[EventKind.disted.rawValue] ?? 0
+        traffic.messagesOut = pushes.reduce(0) { $0 &+ (events[$1.rawValue] ?? 0) }
+        (traffic.bytesIn, traffic.bytesOut) = (bytesIn, bytesOut)
+        return traffic
+    }
+
+    package var dropCount: UInt64 { drops.values.reduce(0, &+) }
+}
