@@ -204,7 +204,7 @@ var targets: [Target] = [
         "fuzz", path: "Tests/Fuzz",
         [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
-            "COpenSSL", "TestKit",
+            "Inbox", "Backups", "COpenSSL", "TestKit",
         ]),
     tool("simulate", path: "Tests/Simulation/Run", ["Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),
@@ -283,7 +283,7 @@ if !coreOnly {
         module(
             "Migration",
             [
-                "Base", "MQTT", "KV", "Policy", "NodeSetup", "Backups", "Sinks",
+                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ]),
         module(
@@ -304,7 +304,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
-                "Migration",
+                "Connectors", "Migration",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
         // No test target may depend on this one. The tests' counting allocator would free memory

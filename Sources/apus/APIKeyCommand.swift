@@ -23,7 +23,7 @@ struct APIKeyCommand: ParsableCommand {
     var delete = false
 
     @Option(
-        help: "The key's role: viewer, operator or admin. A new key is an admin by default.",
+        help: "The key's role: \(APIRole.choices). A new key is an admin by default.",
         completion: .roles)
     var role: String?
 
@@ -32,7 +32,7 @@ struct APIKeyCommand: ParsableCommand {
 
     func validate() throws {
         if let role, APIRole(rawValue: role) == nil {
-            throw ValidationError("'\(role)' is not a role; use viewer, operator or admin")
+            throw ValidationError("'\(role)' is not a role; use \(APIRole.choices)")
         }
         if let tenant, TenantName(tenant) == nil {
             throw ValidationError(

@@ -13,7 +13,7 @@ struct Apus: ParsableCommand {
         version: Release.versionWithCommit,
         subcommands: [
             ServeCommand.self, CheckCommand.self, PasswdCommand.self, APIKeyCommand.self,
-            BackupCommand.self, RestoreCommand.self, FsckCommand.self,
+            BackupCommand.self, RestoreCommand.self, FsckCommand.self, MigrateCommand.self,
             HealthCommand.self, CtlCommand.self,
         ])
 

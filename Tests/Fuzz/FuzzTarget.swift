@@ -35,7 +35,7 @@ package enum FuzzTable {
         [
             PacketFuzzing.target, TopicFuzzing.target, WebSocketFuzzing.target,
             ProxyFuzzing.target, SessionFuzzing.target, LinkFuzzing.target,
-            GossipFuzzing.target, RecordFuzzing.target,
+            GossipFuzzing.target, RecordFuzzing.target, MosquittoDatabaseFuzzing.target,
         ] + OperatorFileFuzzing.targets
     }
 }

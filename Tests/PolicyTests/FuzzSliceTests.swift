@@ -7,7 +7,8 @@ import fuzz
 struct FuzzSliceTests {
     @Test(
         "mutated files load or give a clear error",
-        arguments: ["rules", "mosquitto-acl", "bans", "passwords", "api-keys"], Seed.series(2))
+        arguments: ["rules", "mosquitto-acl", "bans", "passwords", "api-keys", "mosquitto-db"],
+        Seed.series(2))
     func slice(target: String, seed: Seed) throws {
         let target = try #require(FuzzTable.all.first { $0.name == target })
         let found = target.feed(seed: seed.value, first: 0, count: 1_500)

@@ -78,7 +78,7 @@ enum Layers {
         Row(
             module: "Migration", layer: 11,
             imports: [
-                "Base", "MQTT", "KV", "Policy", "NodeSetup", "Backups", "Sinks",
+                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ]),
         Row(module: "CommandLines", layer: 12, imports: ["Base"]),
@@ -87,7 +87,7 @@ enum Layers {
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
-                "Migration",
+                "Connectors", "Migration",
             ]),
         Row(
             module: "apus", layer: 14,

@@ -8,7 +8,7 @@ import Retain
 /// A complete backup whose files have all been read and found intact.
 ///
 /// Checking it blocks, and takes constant memory.
-package struct Backup {
+package struct Backup: RestoreSource {
     /// What a backup holds.
     package struct Contents: Equatable {
         package var sessions = 0
@@ -18,10 +18,9 @@ package struct Backup {
         package var retainedMessages = 0
         /// Tenants, users, rule sets, bans, API keys, sinks and sources.
         package var configurationRecords = 0
-    }
 
-    /// A key and its value.
-    package typealias Pair = (key: [UInt8], value: [UInt8])
+        package init() {}
+    }
 
     package let directory: String
     package let manifest: BackupManifest
@@ -42,6 +41,10 @@ package struct Backup {
         }
         try forEachRetainedRow { _ in contents.retainedMessages += 1 }
         self.contents = contents
+    }
+
+    package var position: (version: ClusterVersion, time: WallTime, term: UInt64) {
+        (manifest.clusterVersion, manifest.time, manifest.term)
     }
 
     package func forEachConfigurationRow(_ body: (Pair) throws(StoreError) -> Void)

@@ -7,7 +7,7 @@ package struct RemoteAddress: Equatable, Sendable, CustomStringConvertible {
     package let port: UInt16
 
     /// The error does not quote the text, which may be a URL with a password.
-    init(_ text: String, defaultPort: UInt16) throws(DefinitionError) {
+    package init(_ text: String, defaultPort: UInt16) throws(DefinitionError) {
         let full = text.contains(":") && !text.hasSuffix("]") ? text : "\(text):\(defaultPort)"
         guard let address = SeedAddress(full), !address.isWildcard, let port = address.port,
             port > 0, let colon = full.lastIndex(of: ":")

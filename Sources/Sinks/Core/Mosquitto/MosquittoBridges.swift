@@ -7,6 +7,10 @@ package struct MosquittoBridges: Sendable {
     /// A valid definition.
     package typealias Definition = (isSource: Bool, name: String, json: [UInt8])
 
+    /// A file that a definition needs in the secrets folder, and the line with its path or content.
+    package typealias Secret = (file: String, line: TextLine, isPath: Bool)
+
+    package private(set) var secrets: [Secret] = []
     package private(set) var definitions: [Definition] = []
     /// What was not carried over, and what the operator still has to do.
     package private(set) var notes: [String] = []
@@ -38,6 +42,35 @@ package struct MosquittoBridges: Sendable {
                 path: path, problem: "has no connection section",
                 remedy: "import the file that defines the bridge, which may be in an include_dir")
         }
+        remarks += try translate(connections)
+        remarks += secrets.map { file, line, isPath in
+            let option = isPath ? MosquittoConnection.split(line.text).name : "remote_password"
+            return line.error(
+                "\(option) is not copied",
+                "\(isPath ? "copy the file to" : "write it to the file") \(file) in "
+                    + "sinks.secretsDirectory on every node")
+        }
+        notes = Self.texts(remarks)
+    }
+
+    /// For a caller that provides the `secrets` itself. Each section begins with its `connection`
+    /// line, and `clientID` is used if it has no `remote_clientid`.
+    package init(sections: [(lines: [TextLine], clientID: String?)]) throws(PolicyFileError) {
+        var connections: [MosquittoConnection] = []
+        for (lines, clientID) in sections {
+            var connection = try MosquittoConnection(lines[0])
+            connection.defaultClientID = clientID
+            for line in lines.dropFirst() { try connection.read(line) }
+            connections.append(connection)
+        }
+        notes = Self.texts(try translate(connections))
+    }
+
+    /// Returns the notes.
+    private mutating func translate(_ connections: [MosquittoConnection])
+        throws(PolicyFileError) -> [PolicyFileError]
+    {
+        var remarks: [PolicyFileError] = []
         var names: Set<String> = []
         for var connection in connections {
             let definition = try connection.translate()
@@ -47,7 +80,18 @@ package struct MosquittoBridges: Sendable {
             }
             definitions.append(definition)
             remarks += connection.notes
+            for secret in connection.secrets {
+                guard !secrets.contains(where: { $0.file == secret.file }) else {
+                    throw connection.header.error(
+                        "needs the file \(secret.file), as another bridge does", "rename it")
+                }
+                secrets.append(secret)
+            }
         }
-        notes = remarks.sorted { $0.line ?? 0 < $1.line ?? 0 }.map(\.description)
+        return remarks
+    }
+
+    private static func texts(_ remarks: [PolicyFileError]) -> [String] {
+        remarks.sorted { $0.line ?? 0 < $1.line ?? 0 }.map(\.description)
     }
 }

@@ -25,6 +25,8 @@ struct MosquittoConnection {
     private var options: [String: (value: String, line: TextLine)] = [:]
     private var topics: [MosquittoTopic] = []
     private(set) var notes: [PolicyFileError] = []
+    private(set) var secrets: [MosquittoBridges.Secret] = []
+    var defaultClientID: String?
 
     init(_ header: TextLine) throws(PolicyFileError) {
         self.header = header
@@ -85,7 +87,7 @@ struct MosquittoConnection {
         let state = try takeFlag("notifications") == false ? nil : given.quotedForJSON
         let isLocal = try takeFlag("notifications_local_only") == true
         return [
-            ("clientID", take("remote_clientid")?.quotedForJSON),
+            ("clientID", (take("remote_clientid") ?? defaultClientID)?.quotedForJSON),
             ("cleanSession", "\(try takeFlag("cleansession") ?? false)"),
             ("stateTopic", state), ("remoteStateTopic", isLocal ? nil : state),
         ]
@@ -116,15 +118,11 @@ struct MosquittoConnection {
     }
 
     private mutating func takeRemote() throws(PolicyFileError) -> [JSONText.Member] {
-        let passwordFile = name + ".password"
-        let password = take(
-            "remote_password", note: "is not copied",
-            "write it to the file \(passwordFile) in sinks.secretsDirectory on every node")
-        return [
+        [
             ("address", try takeAddress().quotedForJSON),
             ("version", try takeVersion().quotedForJSON),
             ("user", take("remote_username")?.quotedForJSON),
-            ("passwordFile", password == nil ? nil : passwordFile.quotedForJSON),
+            ("passwordFile", takeFile("remote_password", as: name + ".password", isPath: false)),
             ("keepAlive", take("keepalive_interval").map { ($0 + "s").quotedForJSON }),
             ("bridgeFlag", try takeFlag("try_private")?.description), ("tls", try takeTLS()),
         ]
@@ -181,9 +179,12 @@ struct MosquittoConnection {
         return folder != nil || usesSystem || options["bridge_psk"] != nil ? "true" : nil
     }
 
-    private mutating func takeFile(_ option: String, as file: String) -> String? {
-        let remedy = "copy the file to \(file) in sinks.secretsDirectory on every node"
-        return take(option, note: "is not copied", remedy) == nil ? nil : file.quotedForJSON
+    private mutating func takeFile(_ option: String, as file: String, isPath: Bool = true)
+        -> String?
+    {
+        guard let line = options.removeValue(forKey: option)?.line else { return nil }
+        secrets.append((file, line, isPath))
+        return file.quotedForJSON
     }
 
     private mutating func takeFlag(_ option: String) throws(PolicyFileError) -> Bool? {

@@ -7,8 +7,8 @@ import KV
 import NodeAPI
 import Policy
 
-/// Makes the data directory of a single node from a backup.
-extension Backup {
+/// Makes the data directory of a single node.
+extension RestoreSource {
     /// The node and its cluster get new random IDs, so nodes of the old cluster are refused.
     package func restore(
         to target: RestoreTarget, rangeCounts: RangeCounts, process: Int32,
@@ -17,7 +17,7 @@ extension Backup {
         let node = NodeOptions.newID(SecureRandom.uint64())
         let ranges = NodeOptions.initialRanges(perStore: rangeCounts, node: node, workers: 1)
         try target.build(
-            cluster: NodeOptions.newClusterID, node: node, version: manifest.clusterVersion,
+            cluster: NodeOptions.newClusterID, node: node, version: position.version,
             process: process, now: now
         ) { loader throws(StoreError) in
             let origins = try loadConfiguration(loader)
@@ -27,7 +27,7 @@ extension Backup {
                 try loader.put(.retain, key: pair.key, value: pair.value)
             }
             return ranges.map {
-                AppliedState(restoring: $0, time: manifest.time, term: manifest.term)
+                AppliedState(restoring: $0, time: position.time, term: position.term)
             }
         }
     }
@@ -90,7 +90,7 @@ extension Backup {
                 try loader.put(.inbox, key: key, value: value)
             }
         }
-        for (key, value) in inbox.remainingRows(at: manifest.time) {
+        for (key, value) in inbox.remainingRows(at: position.time) {
             try loader.put(.inbox, key: key, value: value)
         }
     }

@@ -1,0 +1,42 @@
+import Policy
+
+/// The options that name the files with a listener's users and rules.
+struct MosquittoAccessFiles {
+    private(set) var passwords: MosquittoOption?
+    private(set) var rules: MosquittoOption?
+    /// If true, both are the file of the dynamic security plugin.
+    private(set) var isDynamic = false
+
+    init(_ section: MosquittoSection) throws(PolicyFileError) {
+        var (passwords, rules) = (section.all("password_file"), section.all("acl_file"))
+        for plugin in section.all("plugin") + section.all("global_plugin") {
+            func file(_ name: String) throws(PolicyFileError) -> [MosquittoOption] {
+                let found = section.all("plugin_opt_" + name)
+                if !found.isEmpty { return found }
+                throw plugin.line.error("the plugin has no file", "add: plugin_opt_\(name) PATH")
+            }
+            let library = plugin.value.split { $0 == "/" || $0 == "\\" }.last?.prefix { $0 != "." }
+            switch library {
+            case "mosquitto_password_file": passwords += try file("password_file")
+            case "mosquitto_acl_file": rules += try file("acl_file")
+            case "mosquitto_dynamic_security":
+                passwords += try file("config_file")
+                rules += try file("config_file")
+                isDynamic = true
+            default: throw Self.refusal(plugin)
+            }
+        }
+        if let second = passwords.dropFirst().first ?? rules.dropFirst().first {
+            throw second.line.error(
+                "is a second source of users or rules, and Apus cannot combine them",
+                "migrate a copy of the configuration that has only one")
+        }
+        (self.passwords, self.rules) = (passwords.first, rules.first)
+    }
+
+    static func refusal(_ option: MosquittoOption) -> PolicyFileError {
+        option.line.error(
+            "\(option.name) may restrict access, and cannot be carried over",
+            "migrate a copy of the configuration without it, and then set up logins and rules")
+    }
+}

@@ -1,0 +1,106 @@
+import Backups
+import Inbox
+import Policy
+
+/// Translates mosquitto's limits into the default settings of tenants.
+struct MosquittoLimits {
+    /// mosquitto's option, the setting, and its range. 0 becomes the highest value.
+    private static let numbers: [(String, String, ClosedRange<Int>)] = [
+        ("max_queued_messages", "SessionInboxSize", 1...1_000_000_000),
+        ("max_queued_bytes", "SessionQueueBytes", 1_024...(1 << 40)),
+        ("max_inflight_messages", "MaxSendWindow", 1...65_535),
+        ("message_size_limit", "MaxUserPayloadBytes", 1...(1 << 28)),
+        ("max_packet_size", "MaxUserPayloadBytes", 1...(1 << 28)),
+    ]
+    private static let unitHours: [Character: UInt64] = [
+        "h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24,
+    ]
+
+    private let standard = TenantSettings()
+    private var settings: [String: Int] = [:]
+    private(set) var expirySecondsMax = UInt32.max
+
+    init(
+        _ broker: MosquittoSection, _ listeners: [MosquittoListener], _ database: MosquittoDatabase,
+        to output: inout MigratedFiles
+    ) throws {
+        for (option, name, range) in Self.numbers {
+            guard let number = try broker[option]?.number() else { continue }
+            let most = settings[name] ?? range.upperBound
+            settings[name] = number == 0 ? most : min(max(number, range.lowerBound), most)
+        }
+        if let option = broker["message_size_limit"], try option.number() > 0 {
+            output.note(
+                option.line.error(
+                    "the limit now covers the whole packet", "see MaxUserPayloadBytes"))
+        }
+        if let seconds = try broker["max_keepalive"]?.number(), seconds > 0 {
+            settings["MaxKeepAliveSeconds"] = seconds
+        }
+        let levels = try listeners.map { try $0.section["max_qos"]?.number() ?? 2 }
+        if let least = levels.min(), least < 2 {
+            settings["MaximumQoS"] = least
+            if least != levels.max() {
+                output.note("max_qos \(least) now applies to all listeners")
+            }
+        }
+        if let option = broker["persistent_client_expiration"] { try readExpiry(option) }
+        settings["MaxSessionExpirySeconds"] = Int(expirySecondsMax)
+        makeRoom(for: database)
+        for (name, value) in settings.sorted(by: <) { output.set("tenantDefaults." + name, value) }
+        for (option, name) in [
+            ("queue_qos0_messages", "QueueQoS0Offline"), ("retain_available", "RetainEnabled"),
+        ] {
+            if let flag = try broker[option]?.flag() { output.set("tenantDefaults." + name, flag) }
+        }
+        if let seconds = try broker["sys_interval"]?.number() {
+            output.set("sysTopicsInterval", "\(seconds)s")
+        }
+        if let most = try broker["global_max_connections"]?.number(), most > 0 {
+            output.set("limits.connections", most)
+        }
+    }
+
+    /// The limits of a session until its client connects.
+    var queue: QueueLimits {
+        QueueLimits(
+            messagesMax: UInt32(settings["SessionInboxSize"] ?? standard.sessionQueueMessagesMax),
+            bytesMax: UInt64(settings["SessionQueueBytes"] ?? standard.sessionQueueBytesMax),
+            policy: .backpressure)
+    }
+
+    private mutating func readExpiry(_ option: MosquittoOption) throws {
+        let word = option.words.joined(separator: " ")
+        let unit =
+            word.last == "s" ? 1 : word.last.flatMap { Self.unitHours[$0] }.map { $0 * 3_600 }
+        guard let unit, let count = UInt32(word.dropLast()) else {
+            throw option.invalid("write a number and h, d, w, m or y, such as 14d")
+        }
+        if count > 0 { expirySecondsMax = UInt32(clamping: UInt64(count) * unit) }
+    }
+
+    /// Raises the limits that mosquitto does not have, if its clients have exceeded them.
+    private mutating func makeRoom(for database: MosquittoDatabase) {
+        func raise(_ name: String, from standard: Int, to most: Int, for sizes: [Int]) {
+            guard let size = sizes.max(), size > standard, settings[name] == nil else { return }
+            settings[name] = min(2 * size, most)
+        }
+        let (clients, messages) = (database.clients, database.messages)
+        let topics = (messages.map(\.topic) + clients.flatMap { $0.subscriptions.map(\.filter) })
+            .filter { $0.count >= standard.topicLevelsMax }
+        let depths = topics.map { $0.count { $0 == UInt8(ascii: "/") } + 1 }
+        raise("MaxTopicLevels", from: standard.topicLevelsMax, to: 65_535, for: depths)
+        for name in ["MaxTopicLength", "MaxTopicLevelLength"] {
+            raise(name, from: standard.topicLengthMax, to: 65_535, for: topics.map(\.count))
+        }
+        raise(
+            "MaxClientIdBytes", from: standard.clientIDBytesMax,
+            to: MosquittoImport.nameBytesMax, for: clients.map(\.id.count))
+        raise(
+            "MaxUserPayloadBytes", from: standard.packetBytesMax, to: 1 << 28,
+            for: messages.map(\.record.count))
+        raise(
+            "MaxTopicFiltersPerInbox", from: standard.topicFiltersPerSessionMax, to: Int(Int32.max),
+            for: clients.map(\.subscriptions.count))
+    }
+}

@@ -1,0 +1,171 @@
+import Backups
+import Base
+import Policy
+import SinkRuntime
+import Sinks
+
+/// Reads a whole mosquitto installation, and holds what Apus needs in its place. It writes nothing.
+package struct MosquittoMigration {
+    /// Which mosquitto.db to read.
+    package enum Database {
+        case configured, skipped
+        case file(String)
+    }
+
+    /// The file with the key of the HTTP API.
+    package static let keyFile = "admin.key"
+    private static let httpPort: UInt16 = 8091
+
+    private let files: MosquittoFiles
+    private let configuration: MosquittoConfiguration
+    package private(set) var output: MigratedFiles
+    package private(set) var data: ImportedData
+    /// What was carried over.
+    package private(set) var counts: KeyValuePairs<String, Int> = [:]
+
+    package init(
+        _ files: MosquittoFiles, database choice: Database, to directory: String, now: WallTime
+    )
+        throws
+    {
+        self.files = files
+        configuration = try MosquittoConfiguration(files)
+        output = MigratedFiles(directory: MosquittoFiles.absolute(directory))
+        data = ImportedData(at: now)
+        output.set("dataDirectory", file: "data")
+        let broker = configuration.broker
+        let access = try MosquittoAccess(configuration, files, to: &output)
+        addAPI(besides: access.listeners)
+        let database = try read(choice)
+        let limits = try MosquittoLimits(broker, access.listeners, database, to: &output)
+        var imported = MosquittoImport(database, now: now)
+        let bridges = try addBridges(database, to: &imported)
+        let clients = database.clients.filter { !bridges.contains($0.id) }
+        for client in clients { imported.addSession(of: client, limits) }
+        // mosquitto 2.0 saves an anonymous session under the user of the session before it.
+        if access.listeners.contains(where: \.allowsAnonymous)
+            || clients.contains(where: \.user.isEmpty)
+        {
+            output.set("tenantDefaults.ClientIdBoundToPrincipal", false)
+        }
+        let checksSource = try broker["check_retain_source"]?.flag() ?? true
+        imported.addRetained(checking: checksSource ? access.rules : nil, bridges: bridges)
+        noteOmissions(access.listeners)
+        for note in imported.notes { output.note(note) }
+        data = imported.data
+        counts = [
+            "listeners": access.listeners.count, "users": access.userCount,
+            "rules": access.rules?.rules.count ?? 0, "bridges": data.connectors.count,
+            "retained messages": imported.contents.retainedMessages,
+            "sessions": imported.contents.sessions,
+            "subscriptions": imported.contents.subscriptions,
+            "queued messages": imported.contents.queuedMessages,
+            "messages for bridges": imported.bridgedMessages,
+        ]
+    }
+
+    /// Without a key, every user of the host could read and publish everything.
+    private mutating func addAPI(besides listeners: [MosquittoListener]) {
+        var port = Self.httpPort
+        while listeners.contains(where: { $0.address?.description.hasSuffix(":\(port)") == true }) {
+            port += 1
+        }
+        output.set("listeners.http", "127.0.0.1:\(port)")
+        let key = "apus_" + String(hexEncoding: SecureRandom.bytes(32))
+        let line = APIKeyTable.line(name: "admin", key: key) ?? ""
+        output.add(Self.keyFile, Array((key + "\n").utf8))
+        output.add("apikeys", Array((line + "\n").utf8), option: "admin.apiKeyFile")
+    }
+
+    private mutating func read(_ choice: Database) throws -> MosquittoDatabase {
+        let broker = configuration.broker
+        let (isPersistent, pidFile) = (try broker["persistence"]?.flag(), broker["pid_file"])
+        let folder = broker["persistence_location"].map { $0.value + "/" } ?? ""
+        var path = files.locate(folder + (broker["persistence_file"]?.value ?? "mosquitto.db"))
+        switch choice {
+        case .skipped: return MosquittoDatabase()
+        case .file(let given): path = given
+        case .configured:
+            if isPersistent == true { break }
+            output.note(
+                "\(files.configuration): persistence is off, so there are no sessions or messages "
+                    + "to read; 'apus ctl retained copy' copies from a running broker")
+            return MosquittoDatabase()
+        }
+        guard FileBytes.exists(path) else {
+            throw PolicyFileError(
+                path: path, problem: "is missing or cannot be reached",
+                remedy: "stop mosquitto, which saves it, or give --database or --no-database")
+        }
+        let database = try MosquittoDatabase(
+            FileBytes.read(path, limit: MosquittoDatabase.bytesMax), path: path, now: data.time)
+        let isRunning = pidFile.map { FileBytes.exists(files.locate($0.value)) } ?? false
+        if isRunning || !database.wasSavedAtShutdown {
+            output.note(
+                "\(path): mosquitto is running or has crashed, so its latest messages are missing; "
+                    + "unless this is a trial, stop it and migrate again")
+        }
+        return database
+    }
+
+    /// Returns the client IDs of the bridges' local sessions.
+    private mutating func addBridges(
+        _ database: MosquittoDatabase, to imported: inout MosquittoImport
+    ) throws -> Set<[UInt8]> {
+        guard !configuration.bridges.isEmpty else { return [] }
+        let ids = configuration.bridges.map { clientIDs(of: $0, database) }
+        let bridges = try MosquittoBridges(
+            sections: zip(configuration.bridges, ids).map { ($0.options.map(\.line), $1.remote) })
+        for note in bridges.notes { output.note(note) }
+        output.set("sinks.secretsDirectory", file: "secrets")
+        for secret in bridges.secrets {
+            let option = try MosquittoOption(secret.line)
+            let bytes = secret.isPath ? try files.read(option).bytes : Array(option.value.utf8)
+            output.add("secrets/" + secret.file, bytes)
+        }
+        for (bridge, id) in zip(bridges.definitions, ids) {
+            let definition = try ConnectorDefinition(
+                bridge.isSource ? .source : .sink, name: bridge.name, json: bridge.json)
+            imported.addBridge(
+                definition, number: SecureRandom.uint64() >> 16,
+                database.clients.first { $0.id == id.local })
+        }
+        return Set(ids.compactMap(\.local))
+    }
+
+    /// By default, the remote ID is `HOST.NAME`, and the local one is `local.` and the remote one.
+    /// The host is taken from the database, which may come from another.
+    private mutating func clientIDs(of bridge: MosquittoSection, _ database: MosquittoDatabase)
+        -> (local: [UInt8]?, remote: String?)
+    {
+        var remote = (bridge["remote_clientid"] ?? bridge["clientid"])?.value
+        if remote == nil, let header = bridge["connection"] {
+            let (prefix, suffix) = ("local.".utf8, ".\(header.words.first ?? "")".utf8)
+            func matches(_ id: [UInt8]) -> Bool {
+                id.starts(with: prefix) && id.suffix(suffix.count).elementsEqual(suffix)
+            }
+            var found = Set(database.clients.map(\.id).filter(matches))
+            if found.isEmpty { found = Set(database.messages.map(\.clientID).filter(matches)) }
+            if found.count == 1, let id = found.first {
+                remote = String(decoding: id.dropFirst(prefix.count), as: UTF8.self)
+            } else {
+                output.note(
+                    header.line.error(
+                        "the bridge gets a new client ID, and so a new session",
+                        "to keep the old one, add: remote_clientid HOSTNAME.\(header.value)"))
+            }
+        }
+        let local = bridge["local_clientid"]?.value ?? remote.map { "local." + $0 }
+        return (local.map { Array($0.utf8) }, remote)
+    }
+
+    private mutating func noteOmissions(_ listeners: [MosquittoListener]) {
+        for section in [configuration.broker] + listeners.map(\.section) {
+            for omission in section.omissions { output.note(omission) }
+        }
+        guard configuration.listeners.first !== configuration.defaultListener else { return }
+        for option in configuration.defaultListener.options {
+            output.note(option.omission("it comes before the first listener of its file"))
+        }
+    }
+}

@@ -1,0 +1,10 @@
+import ArgumentParser
+
+/// `apus migrate`: converts the files of other brokers, without a running node.
+struct MigrateCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "migrate", abstract: "Convert the files of another broker.",
+        subcommands: [
+            MigrateMosquittoCommand.self, MigrateEMQXCommand.self, MigrateBifroMQCommand.self,
+        ])
+}

@@ -1,0 +1,98 @@
+import ArgumentParser
+import Backups
+import Base
+import ConfigurationFiles
+import Ctl
+import EventLoops
+import Glibc
+import KV
+import Migration
+import NodeRuntime
+import NodeSetup
+
+/// `apus migrate mosquitto`: makes the configuration and data of a node from those of mosquitto.
+struct MigrateMosquittoCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "mosquitto",
+        abstract: "Make a node's configuration and data from a mosquitto installation.",
+        discussion: """
+            Stop mosquitto first, so that it saves its sessions and messages. Its files are only \
+            read. The command lists everything that it could not carry over.
+            """)
+
+    @Argument(help: "The mosquitto.conf.", completion: .file()) var file: String
+    @Option(help: "The directory to create. It must be new or empty.", completion: .directory)
+    var output: String
+    @Option(
+        help: "Look for absolute paths below this directory, as for a container's volumes.",
+        completion: .directory)
+    var root: String?
+    @Option(help: "The mosquitto.db, instead of the configured one.", completion: .file())
+    var database: String?
+    @Flag(help: "Leave out sessions and messages.") var noDatabase = false
+
+    func validate() throws {
+        if output.isEmpty { throw ValidationError("--output needs a directory") }
+        if noDatabase, database != nil {
+            throw ValidationError("give either --database or --no-database, not both")
+        }
+    }
+
+    func run() throws {
+        do {
+            let names = FileBytes.exists(output) ? try Directory.names(in: output) : []
+            guard names.allSatisfy({ $0 == "lost+found" }) else {
+                throw FileError(path: output, problem: "is not empty; use a new directory")
+            }
+            let migration = try MosquittoMigration(
+                MosquittoFiles(configuration: file, root: root),
+                database: noDatabase ? .skipped : database.map { .file($0) } ?? .configured,
+                to: output, now: Clocks.wall)
+            try write(migration)
+            report(migration)
+        } catch {
+            Terminal.printError("error: " + "\(error)".printable)
+            throw ExitCode.failure
+        }
+    }
+
+    /// apus.yaml comes last, so that an interrupted migration cannot be served.
+    private func write(_ migration: MosquittoMigration) throws {
+        let (files, yaml) = (migration.output.files, migration.output.yaml)
+        do {
+            try Directory.create(output + "/secrets")
+            for (name, bytes) in files { try FileBytes.replace(output + "/" + name, with: bytes) }
+            try check(yaml)
+            try migration.data.restore(
+                to: RestoreTarget(output + "/data"),
+                rangeCounts: RangeCounts(loops: LoopGroup.defaultWorkerCount), process: getpid(),
+                now: { Clocks.boot })
+        } catch {
+            for name in files.keys { try? Directory.remove(file: output + "/" + name) }
+            for name in ["/secrets", "/data"] { try? Directory.remove(folder: output + name) }
+            throw error
+        }
+        try FileBytes.replace(output + "/apus.yaml", with: Array(yaml.utf8))
+    }
+
+    private func check(_ yaml: String) throws {
+        let outcome = ConfigurationDecoder.decode([
+            try ConfigurationFile.parse(yaml, path: "apus.yaml")
+        ])
+        let errors =
+            outcome.errors.map(\.description) + CheckCommand.fileErrors(outcome.configuration)
+        guard let first = errors.first else { return }
+        throw FileError(path: file, problem: "gives a configuration that Apus refuses: " + first)
+    }
+
+    private func report(_ migration: MosquittoMigration) {
+        print("Carried over:")
+        for (name, count) in migration.counts { print("  \(name): \(count)") }
+        if !migration.output.notes.isEmpty { print("\nNot carried over, or different:") }
+        for note in migration.output.notes { print("  " + note.printable) }
+        print("\nStart the node: apus serve --config \(output.printable)/apus.yaml")
+        print(
+            "The key for the console and apus ctl: \(output.printable)/\(MosquittoMigration.keyFile)"
+        )
+    }
+}

@@ -1,0 +1,343 @@
+"""`apus migrate mosquitto`, on the files of a real mosquitto. RETAINED and SESSIONS set the size of the fleet."""
+
+import base64
+import glob
+import hashlib
+import itertools
+import json
+import os
+import random
+import struct
+import time
+import unittest
+
+import destinations
+import harness
+from mqtt_client import PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, prefixed
+
+RETAINED, SESSIONS = int(os.environ.get("RETAINED", 3000)), int(os.environ.get("SESSIONS", 30))
+PLUGINS = glob.glob("/usr/lib/*/mosquitto_dynamic_security.so")
+SALT = base64.b64encode(b"twelve bytes").decode()
+HASH = base64.b64encode(hashlib.pbkdf2_hmac("sha512", b"secret", b"twelve bytes", 101)).decode()
+
+
+def passwords(*users):
+    return "".join(f"{user}:$7$101${SALT}${HASH}\n" for user in users)
+
+
+def payloads(client, count):
+    return [client.receive().payload for _ in range(count)]
+
+
+@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+class MigrationTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster, self.old = self.closing(harness.Cluster()), self.closing(destinations.Mosquitto())
+        self.output = self.cluster.directory / "new"
+
+    def closing(self, resource):
+        self.addCleanup(resource.close)
+        return resource
+
+    def write(self, name, text):
+        path = self.old.directory / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text)
+
+    def configure(self, *lines):
+        head = ["user root", "persistence true", "set_tcp_nodelay true", f"listener {self.old.port} 127.0.0.1"]
+        self.write("conf", "\n".join(head + list(lines)) + "\n")
+
+    def run_command(self, *arguments):
+        def files():
+            return {path: path.read_bytes() for path in self.old.directory.rglob("*") if path.is_file()}
+        before = files()
+        done = harness.apus("migrate", "mosquitto", self.old.directory / "conf", "--output", self.output, *arguments)
+        self.assertTrue(files() == before, "the input has changed")
+        return done
+
+    def migrate(self, *arguments):
+        """Replaces mosquitto with Apus, at the same addresses, and returns the report."""
+        self.old.stop()
+        done = self.run_command(*arguments)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.node = self.cluster.add_node({"listeners.tcp": None})
+        self.node.config, self.node.data = self.output / "apus.yaml", self.output / "data"
+        self.node.key = (self.output / "admin.key").read_text().strip()
+        self.node.start()
+        return done.stdout
+
+    def assert_refused(self, text, *arguments):
+        done = self.run_command(*arguments)
+        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+        self.assertIn(text, done.stderr)
+        self.assertEqual(list(self.output.glob("*")), [])
+
+    def connect(self, client_id="", user=None, port=None, **options):
+        options = {"password": user and "secret", "timeout": harness.PATIENCE_SECONDS} | options
+        return self.closing(Client((port or self.old).address, client_id, user=user, **options))
+
+
+class DataTests(MigrationTest):
+    def device(self, number):
+        return self.connect(f"d{number}", f"site/d{number}", clean=False, version=4 + number % 2, session_expiry=86400)
+
+    def test_a_fleet_finds_its_sessions_and_gets_every_message_in_order(self):
+        remote, devices = self.closing(destinations.Mosquitto("password_file passwd")), range(SESSIONS)
+        (remote.directory / "passwd").write_text(passwords("edge"))
+        self.write("passwd", passwords("site/app", *(f"site/d{number}" for number in devices)))
+        self.write("acl", "pattern read to/%c/#\npattern read all\nuser site/app\ntopic #\n")
+        self.write("conf.d/bridge.conf", f"connection cloud\naddress {remote.address}\nremote_username edge\n"
+                   'remote_password secret\ntopic up/# out 1 "" edge/\ntopic down/# in 1\n')
+        self.configure("password_file passwd", "acl_file acl", "include_dir conf.d", "max_queued_messages 5000")
+        remote.start()
+        self.old.start()
+        app = self.connect("app", "site/app", clean=False)
+        app.subscribe("down/#")
+        with self.connect("cloud", port=remote, clean=False) as cloud:
+            cloud.subscribe("edge/#")
+            harness.wait_until(lambda: cloud.publish("down/a", "first") == 0, "the bridge subscribes")
+        self.assertEqual(payloads(app, 1), [b"first"])
+        remote.stop()
+        for number in devices:
+            with self.device(number) as device:
+                self.assertEqual([device.subscribe(f"to/d{number}/#", 2), device.subscribe("all")], [2, 1])
+        for number in range(RETAINED):
+            app.publish(f"state/{number}", str(number), retain=True)
+        queues = {number: [] for number in devices}
+        for step in range(20):
+            shared = b"%d" % step * (2000 if step % 4 else 1)
+            app.publish("all", shared)
+            for number, queue in queues.items():
+                own = [b"%d.%d" % (step, part) for part in range(100 if number == 0 else 1)]
+                queue += [shared, *own]
+                for payload in own:
+                    app.publish(f"to/d{number}/x", payload, qos=1 + step % 2)
+        for number in range(500):
+            app.publish("up/a", str(number))
+        self.old.stop()
+        remote.start()
+        self.connect(port=remote).publish("down/a", "during the move")
+
+        report = self.migrate()
+        for line in (f"users: {SESSIONS + 1}", f"retained messages: {RETAINED}", f"sessions: {SESSIONS + 1}",
+                     f"queued messages: {sum(map(len, queues.values()))}", "messages for bridges: 500"):
+            self.assertIn(f"  {line}\n", report)
+        self.assertNotIn("Not carried over", report)
+        app = self.connect("app", "site/app", clean=False)
+        self.assertEqual(payloads(app, 1), [b"during the move"])
+        app.publish("all", "after"), app.publish("up/a", "500")
+        cloud = self.connect("cloud", port=remote, clean=False)
+        self.assertEqual(payloads(cloud, 501), [b"%d" % number for number in range(501)])
+        self.node.restart()
+        for number, queue in queues.items():
+            with self.device(number) as device:
+                self.assertTrue(device.session_present)
+                self.assertEqual(payloads(device, len(queue) + 1), queue + [b"after"])
+                self.assertEqual(device.pending(), [])
+        reader = self.connect("reader", "site/app")
+        reader.subscribe("state/#")
+        found = {reader.receive()[:4] for _ in range(RETAINED)}
+        self.assertEqual(found, {(f"state/{number}", b"%d" % number, 1, True) for number in range(RETAINED)})
+        self.assertEqual(self.device(1).publish("all"), 0x87)
+        self.assertNotIn(0, [self.connect().code, self.connect("", "site/app", password="wrong").code])
+        self.assertEqual(self.node.api("GET", "/sessions", key=None).status, 401)
+        self.node.stop()
+        self.assertEqual(harness.apus("fsck", "--data", self.node.data).returncode, 0)
+
+    def test_properties_and_subscription_options_are_kept(self):
+        self.configure("allow_anonymous true", "queue_qos0_messages true")
+        self.old.start()
+        properties = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\xff",
+                      "payload_format": 1, "user_properties": [("a", "1"), ("a", "2")]}
+        topics = ["/lead", "$app/é", "long/" + "x" * 2000]
+        # mosquitto 2.0.11 saves a garbled user name for an anonymous session that follows this one.
+        self.connect("named", "u", clean=False).disconnect()
+        with self.connect("s", clean=False) as client:
+            for topic in topics:
+                client.subscribe(topic, 1 | 4 | 8, subscription_id=300)
+        publisher = self.connect()
+        for qos, topic in enumerate(topics):
+            publisher.publish(topic, "x", qos, retain=True, message_expiry=50000, **properties)
+        publisher.publish("brief", "x", retain=True, message_expiry=1)
+        time.sleep(1)
+        self.assertIn("expired retained messages left out: 1, such as 'brief'", self.migrate())
+        client, other = self.connect("s", clean=False), self.connect()
+        for qos, topic in enumerate(topics):
+            other.subscribe(topic, subscription_id=300)
+            for message in client.receive(), other.receive():
+                self.assertIn(message.properties.pop("message_expiry"), range(1, 50001))
+                self.assertEqual(message, (topic, b"x", min(qos, 1), True, properties | {"subscription_id": 300}))
+        client.publish("/lead", "own"), other.publish("/lead", "new", retain=True)
+        self.assertEqual(client.receive(), ("/lead", b"new", 1, True, {"subscription_id": 300}))
+
+    def test_qos_2_in_flight_arrives_once(self):
+        def frame(client):
+            first, reader = client._read_frame(time.monotonic() + harness.PATIENCE_SECONDS)
+            return first, reader.rest
+        self.configure("allow_anonymous true")
+        self.old.start()
+        receiver, sender = (self.connect(name, clean=False, version=4) for name in "rs")
+        receiver.subscribe("t", 2)
+        for payload in "abcd":
+            sender.publish("t", payload, 2)
+        sent = [frame(receiver)[1] for _ in range(4)]
+        ids = [body[3:5] for body in sent]
+        for packet_id in ids[:2]:
+            receiver.send(PUBREC, packet_id), frame(receiver)
+        receiver.send(PUBCOMP, ids[0]), receiver.ping()
+        unreleased = prefixed("t") + b"\0\x63e"
+        sender.send(PUBLISH, unreleased, 4), sender.expect(PUBREC)
+        self.migrate()
+        receiver, sender = (self.connect(name, clean=False, version=4) for name in "rs")
+        self.assertEqual([frame(receiver) for _ in range(3)], [(0x62, ids[1]), (0x3C, sent[2]), (0x3C, sent[3])])
+        sender.send(PUBLISH, unreleased, 12), sender.expect(PUBREC)
+        sender.send(PUBREL, b"\0\x63", 2), sender.expect(PUBCOMP)
+        sender.publish("t", "f", 2)
+        self.assertEqual(payloads(receiver, 2), [b"e", b"f"])
+
+    def test_a_retained_message_of_a_revoked_user_stays_hidden(self):
+        self.configure("allow_anonymous true", "acl_file acl")
+        self.write("acl", "pattern #\n")
+        self.old.start()
+        for user in "good", "revoked":
+            self.connect(user, user).publish(user, "x", retain=True)
+        self.write("acl", "user good\ntopic #\n")
+        self.assertRegex(self.migrate(), r"(?s)retained messages: 1\n.*deny their publisher.*: 1, such as 'revoked'")
+
+    def test_a_node_that_joins_serves_the_sessions_within_the_rules(self):
+        self.configure("allow_anonymous true", "acl_file acl")
+        self.write("acl", "topic #\n")
+        self.old.start()
+        with self.connect("s", clean=False) as client:
+            client.subscribe("#")
+        for topic in "secret", "open":
+            self.connect().publish(topic, topic)
+        self.write("acl", "topic open\n")
+        self.migrate()
+        self.node.options["listeners.links"] = self.node.links
+        self.node.restart()
+        second = self.cluster.join({"listeners.tcp": "127.0.0.1:0", "authorisation.file": self.output / "acl",
+                                    "authorisation.format": "mosquitto"})
+        client = self.closing(second.connect("s", clean=False))
+        self.connect().publish("open", "new")
+        self.assertEqual(payloads(client, 2), [b"open", b"new"])
+
+    def test_a_damaged_database_gets_an_error_and_leaves_nothing(self):
+        self.configure("allow_anonymous true")
+        self.assert_refused("mosquitto.db: is missing")
+        self.old.start()
+        self.connect().publish("topic", "x", retain=True)
+        self.old.stop()
+        path = self.old.directory / "mosquitto.db"
+        good = path.read_bytes()
+        for content, text in [
+                (b"", "is empty"), (b"SQLite format 3\0", "is not a mosquitto database"), (good[:-3], "cut short"),
+                (good + bytes(512), "unknown kind"), (good.replace(b"topic", b"to#ic"), "a topic is invalid"),
+                (good[:19] + struct.pack("!I", 4) + good[23:], "has format 4")]:
+            path.write_bytes(content)
+            self.assert_refused(text)
+        path.write_bytes(good[:39] + b"\0" + good[40:-16])
+        self.assertRegex(self.run_command().stdout, "(?s)is running or has crashed.*the file is incomplete")
+        self.assertIn("is not empty", self.run_command().stderr)
+
+
+class AccessTests(MigrationTest):
+    def test_no_listener_admits_more_than_before(self):
+        server, device = self.cluster.certificate(), self.cluster.certificate("device")
+        local, other, mounted, mutual, both, web = (self.closing(destinations.Port()) for _ in range(6))
+        tls = f"certfile {server.chain}\nkeyfile {server.key}\ncafile {device.chain}\nrequire_certificate true"
+        self.write("passwd", passwords("app")), self.write("other", passwords("guest"))
+        self.write("acl", "pattern %u/#\n")
+        sections = {local: "allow_anonymous true", other: "password_file other", mounted: "mount_point a/",
+                    mutual: tls + "\nuse_identity_as_username true\ntls_version tlsv1.3",
+                    both: tls + "\npassword_file passwd", web: "protocol websockets\npassword_file passwd"}
+        self.configure("per_listener_settings true", "password_file passwd", "acl_file acl", "memory_limit 5",
+                       *(f"listener {port.port} localhost\n{text}" for port, text in sections.items()))
+        report = self.migrate("--no-database")
+        for text in ("has other users", "because of mount_point", "a certificate would be enough", "memory_limit",
+                     "anonymous clients are now refused", "the rules now apply"):
+            self.assertIn(text, report)
+        self.assertEqual([port for port in sections if port.is_open()], [local, mutual, web])
+        self.assertNotIn(0, [self.connect().code, self.connect("", "guest").code])
+        context = harness.trusting(server)
+        self.assertRaises(OSError, self.connect, "", "app", mutual, tls=context)
+        context.load_cert_chain(*device)
+        client = self.connect(port=mutual, tls=context)
+        self.assertEqual([client.publish("device/a"), client.publish("app/a")], [16, 0x87])
+
+    def test_what_may_restrict_access_is_never_skipped(self):
+        self.write("acl", "pattern %c/#\n")
+        for lines, text in {
+                "plugin /lib/go-auth.so": "conf:5: plugin may restrict access", "clientid_prefixes a": "may restrict",
+                "acl-file acl": "did you mean 'acl_file'?", "acl_file absent": "--root", "psk_hint a": "no other",
+                "allow_anonymous no": "invalid value", "acl_file acl\nuse_username_as_clientid true": "replace %c",
+                "certfile acl\nkeyfile acl": "Apus refuses"}.items():
+            self.configure(lines)
+            self.assert_refused(text, "--no-database")
+
+    def test_a_container_is_found_below_the_root(self):
+        self.write("config/passwd", passwords("app"))
+        self.configure("password_file /config/passwd", "allow_anonymous true", "max_queued_messages 0",
+                       "max_queued_bytes 0", "max_packet_size 5000", "persistent_client_expiration 2d", "max_qos 1")
+        self.migrate("--no-database", "--root", self.old.directory)
+        self.assertEqual([self.connect("", user).code == 0 for user in (None, "app", "other")], [True, True, False])
+        found = self.connect("a", clean=False, session_expiry=10 ** 6).properties
+        self.assertLessEqual({"maximum_packet_size": 5000, "session_expiry": 172800, "maximum_qos": 1}.items(),
+                             found.items())
+
+
+@unittest.skipUnless(PLUGINS, destinations.REMEDY)
+class DynamicSecurityTests(MigrationTest):
+    TOPICS = ["a", "b", "a/a", "a/b", "b/a", "b/b", "a/a/b", "a/%u", "$x/a"]
+    FILTERS = ["#", "a/#", "b/#", "+", "+/a", "a/+", "+/+/b", "$x/#", *TOPICS]
+    KINDS = ["publishClientSend", "publishClientReceive", "subscribePattern"]
+
+    def security(self, rng, users, defaults):
+        def some(key, names, count):
+            return [{key: name, "priority": rng.randrange(2)} for name in rng.sample(names, count)]
+        names = [f"r{number}" for number in range(10)]
+        roles = {name: [entry | {"acltype": kind, "allow": rng.random() < 0.65}
+                        for kind in self.KINDS for entry in some("topic", self.FILTERS, 3)] for name in names}
+        roles["all"] = [{"acltype": kind, "topic": topic, "allow": True}
+                        for kind in self.KINDS for topic in ("#", "$x/#", "$end")]
+        roles["end"] = [{"acltype": kind, "topic": "$end", "allow": True} for kind in self.KINDS]
+        end = [{"rolename": "end", "priority": 9}]
+        clients = {user: {"roles": some("rolename", names, 2) + end} for user in users}
+        clients |= {"admin": {"roles": [{"rolename": "all"}]}, "off": {"disabled": True}, "tied": {"clientid": "t 1"}}
+        return {
+            "defaultACLAccess": dict(zip(["publishClientSend", "publishClientReceive", "subscribe"], defaults)),
+            "roles": [{"rolename": name, "acls": acls} for name, acls in roles.items()], "anonymousGroup": "g",
+            "groups": [{"groupname": name, "roles": some("rolename", names, 2) + end,
+                        "clients": some("username", users, 5)} for name in "hg"],
+            "clients": [{"username": name, "password": HASH, "salt": SALT, "iterations": 101} | fields
+                        for name, fields in clients.items()]}
+
+    def permissions(self, users, filters):
+        """What each user can publish, and can receive with all of the filters."""
+        found, admin = set(), self.connect("admin", "admin")
+        for user in users:
+            with self.connect("probe", user) as client:
+                found |= {(user, "send", topic) for topic in self.TOPICS if client.publish(topic) < 128}
+                for topic in filters + ["$end"]:
+                    client.subscribe(topic)
+                for topic in self.TOPICS + ["$end"]:
+                    admin.publish(topic)
+                found |= {(user, "read", topic) for topic in iter(lambda: client.receive().topic, "$end")}
+        logins = itertools.product(["t 1", "other"], ["off", "tied", "unknown"])
+        return found | {login for login in logins if self.connect(*login).code == 0}
+
+    def test_random_roles_allow_the_same_topics_and_no_more_through_wildcards(self):
+        users = [f"u{number}" for number in range(6)] + ["site/u0", 'a "b"']
+        for seed, defaults in enumerate([(False, True, False), (True, False, True), (False, False, False)]):
+            with self.subTest(seed=seed):
+                self.setUp()
+                self.write("security.json", json.dumps(self.security(random.Random(seed), users, defaults)))
+                self.configure("allow_anonymous true", f"plugin {PLUGINS[0]}", "plugin_opt_config_file security.json")
+                self.old.start()
+                exact, wide = (self.permissions([None, *users], one) for one in (self.TOPICS, self.FILTERS))
+                self.migrate()
+                found = self.permissions([None, *users], self.FILTERS)
+                self.assertEqual(found - wide, set())
+                # In Apus, `deny publish #` also covers topics that begin with $.
+                self.assertEqual({one for one in exact - found if one[1:] != ("send", "$x/a")}, set())
