@@ -9,13 +9,20 @@ enum RetainedEndpoint {
         Route("DELETE", "/api/v1/retained/{topic}", role: .operator, scope: .tenant, clear),
     ]
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter", "payloads", "limit", "cursor")
+    /// The tenant, filter, limit and cursor of the query.
+    static func selection(_ request: AdminRequest) throws(Problem) -> AdminList {
         var list = AdminList(tenant: try request.tenant())
         list.pattern = Array((request.query("filter") ?? "#").utf8)
         guard list.pattern.count <= 0xFFFF else { throw Problem(.filterInvalid) }
-        let limit = try request.limit()
+        list.limit = try request.limit()
         list.cursor = try PageCursor(request.query("cursor")).inner
+        return list
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "filter", "payloads", "limit", "cursor")
+        var list = try selection(request)
+        let limit = list.limit
         let hasPayloads = try request.flag("payloads") == true
         var (items, bytes) = ([RetainedSummary](), 0)
         for _ in 0..<AdminLimits.queriesPerPage {
@@ -76,7 +83,8 @@ private struct RetainedSummary: Encodable {
     }
 }
 
-private struct RetainedDetail: Encodable {
+/// A whole retained message in a response.
+struct RetainedDetail: Encodable {
     let topic, publisher: String
     let qos: UInt8
     let publishedAt, expiresAt: UInt64?

@@ -77,7 +77,7 @@ struct SubscriptionBody: Codable {
 }
 
 extension AdminSubscription {
-    fileprivate init(_ body: SubscriptionBody) throws(Problem) {
+    init(_ body: SubscriptionBody) throws(Problem) {
         guard body.filter.utf8.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let options = SubscriptionOptions(
             maximumQoS: try body.qos.checkedQoS(), noLocal: body.noLocal ?? false,

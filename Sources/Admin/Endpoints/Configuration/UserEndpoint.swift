@@ -1,7 +1,8 @@
 import Policy
 
-/// Endpoints for the users of the authentication method `store`. No response, error or audit event
-/// contains a password or its hash. A generated secret is only in the response that creates it.
+/// Endpoints for the users of the authentication method `store`. No error or audit event contains a
+/// password or its hash, and only the export responds with hashes.
+/// A generated secret is only in the response that creates it.
 enum UserEndpoint {
     static let routes = [
         Route("GET", "/api/v1/users", role: .viewer, scope: .tenant, list),
@@ -9,6 +10,7 @@ enum UserEndpoint {
         Route("PUT", "/api/v1/users/{name}", role: .admin, scope: .tenant, put),
         Route("DELETE", "/api/v1/users/{name}", role: .admin, scope: .tenant, delete),
         Route("POST", "/api/v1/import/users", role: .admin, scope: .tenant, importUsers),
+        Route("POST", "/api/v1/export/users", role: .admin, scope: .cluster, export),
     ]
 
     /// The most passwords that one import hashes, so that it ends within the request timeout.
@@ -104,6 +106,19 @@ enum UserEndpoint {
         let isAll = try request.wantsAllTenants(without: "prefix")
         return try request.page(of: StoredUser.self, in: isAll ? .all : .only(request.tenant())) {
             View($0.record, $0.revision)
+        }
+    }
+
+    /// As with a backup, only the cluster's administrator gets the hashes, and that is audited.
+    static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "limit", "cursor")
+        let tenant = try request.tenantOrCluster()
+        request.audit.describe("password hashes of \(tenant.owner)")
+        return try request.page(of: StoredUser.self, in: tenant.map { .only($0) } ?? .all) {
+            let user = $0.record
+            return [
+                "tenant": user.tenant.text, "name": user.name, "passwordHash": user.password.text,
+            ]
         }
     }
 

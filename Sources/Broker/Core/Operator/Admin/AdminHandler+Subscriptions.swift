@@ -58,6 +58,23 @@ struct AdminStoredChange {
 extension AdminHandler {
     // MARK: Persistent sessions
 
+    /// Both commands go through one lane, so the inbox applies them in order.
+    func prepare(_ session: SessionPreparation, _ ticket: UInt64) {
+        let (name, key) = (session.name.tenant, InboxKeys.routingKey(session.name.inboxName))
+        guard worker.tenants.admits(name) else { return respond(ticket, .refused(.tenantUnknown)) }
+        guard let tenant = worker.tenants.register(name) else {
+            return respond(ticket, .refused(.busy))
+        }
+        var quota = SessionReservation()
+        let hasRoom = quota.reserve(for: tenant, in: worker.tenants, now: worker.now)
+        quota.release(for: tenant, in: worker.tenants)
+        let attach = session.attach(
+            at: worker.address, worker.tenants.settings(for: name),
+            worker.tenants.queuePolicy(tenant).storedLimits, hasRoom: hasRoom)
+        propose(attach, at: key, .connector, ticket)
+        _ = worker.propose(.inbox, key, .detach) { session.detach.encode(into: &$0) }
+    }
+
     /// Runs the same steps as a SUBSCRIBE, whether the session is connected or not: the inbox
     /// records the change and an intent, dist updates the route, and the intent is completed.
     func changeStored(
@@ -79,7 +96,7 @@ extension AdminHandler {
         let command: InboxCommand
         switch kind {
         case .add(var subscription):
-            switch Self.granted(subscription, settings) {
+            switch subscription.granted(by: settings) {
             case .failure(let refusal): return respond(ticket, .refused(refusal))
             case .success(let options): subscription.options = options
             }
@@ -111,34 +128,6 @@ extension AdminHandler {
         if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
             respond(ticket, .refused(.busy))
         }
-    }
-
-    /// Validates a subscription against the tenant's settings and returns the options that it is
-    /// granted.
-    private static func granted(
-        _ subscription: AdminSubscription, _ settings: TenantSettings
-    ) -> Result<SubscriptionOptions, AdminFailure> {
-        let parsed = subscription.filter.withRawSpan {
-            try? TopicFilter.parse($0, ByteRange(whole: $0), settings.topicLimits)
-        }
-        guard let filter = parsed else { return .failure(.filterInvalid) }
-        if filter.hasWildcard, !settings.wildcardSubscriptionEnabled {
-            return .failure(.wildcardsNotSupported)
-        }
-        if filter.share != .none, !settings.sharedSubscriptionEnabled {
-            return .failure(.sharesNotSupported)
-        }
-        // No Local in a shared subscription is a protocol error [MQTT-3.8.3-4].
-        if filter.share != .none, subscription.options.noLocal { return .failure(.filterInvalid) }
-        if subscription.subscriptionID != 0, !settings.subscriptionIdentifierEnabled {
-            return .failure(.subscriptionIDsNotSupported)
-        }
-        guard subscription.subscriptionID <= 268_435_455 else { return .failure(.propertyInvalid) }
-        let qos = min(
-            subscription.options.maximumQoS,
-            QoS(rawValue: UInt8(clamping: settings.maximumQoS)) ?? .exactlyOnce)
-        return .success(
-            subscription.options.with(maximumQoS: qos))
     }
 
     func storedChanged(_ change: AdminStoredChange, _ result: RawSpan) {
@@ -218,7 +207,7 @@ extension AdminHandler {
             guard !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }
-            switch Self.granted(subscription, settings) {
+            switch subscription.granted(by: settings) {
             case .failure(let refusal): respond(ticket, .refused(refusal))
             case .success(let options):
                 let task = SubscribeTask(

@@ -1,0 +1,95 @@
+import Base
+import NodeAPI
+import Policy
+
+/// Endpoints that export and import whole retained messages.
+enum RetainedTransfer {
+    static let routes = [
+        Route("GET", "/api/v1/export/retained", role: .viewer, scope: .tenant, export),
+        Route("POST", "/api/v1/import/retained", role: .operator, scope: .tenant, importAll),
+    ]
+
+    private struct ImportBody: Decodable {
+        let retained: [PublishBody]
+    }
+
+    /// A page is the response of one range, which bounds its bytes.
+    private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "filter", "limit", "cursor")
+        let (list, client) = (try RetainedEndpoint.selection(request), request.client)
+        guard case .retained(let page, let cursor) = try await client.data(.retained(list)) else {
+            throw Problem(.unavailable)
+        }
+        let found = try await client.map(page) { item throws(Problem) in
+            try await find(item.topic, list.tenant, client)
+        }
+        let items = found.compactMap { $0 }.map { RetainedDetail($0, expiresAt: $1) }
+        return .json(Page(items, cursor: PageCursor(next: cursor)))
+    }
+
+    private static func find(_ topic: [UInt8], _ tenant: TenantName, _ client: AdminClient)
+        async throws(Problem) -> (message: AdminMessage, expiresAt: UInt64)?
+    {
+        let response = await client.ask(.retainedShow(tenant, topic: topic), .any(0))
+        if case .message(let message, let expiresAt) = response { return (message, expiresAt) }
+        guard case .refused(let refusal) = response else { throw Problem(.unavailable) }
+        guard refusal == .notFound else { throw Problem(refusal) }
+        return nil
+    }
+
+    private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "keepExisting")
+        let (tenant, client) = (try request.tenant(), request.client)
+        let keepsExisting = try request.flag("keepExisting") == true
+        let items = try request.decode(ImportBody.self).retained
+        try Problem.checkImportSize("retained", items.count)
+        var (publishes, topics) = ([AdminPublish](), Set<[UInt8]>())
+        for (index, item) in items.enumerated() {
+            do throws(Problem) {
+                guard item.tenant == nil else { throw .member("tenant", "in the query") }
+                var message = try AdminPublish(item, request).message
+                guard !message.payload.isEmpty else { throw .missing("payload") }
+                guard topics.insert(message.topic).inserted else {
+                    throw .member("topic", "unique")
+                }
+                (message.retain, message.publisher) = (true, RetainOnlyPublisher.clientID)
+                publishes.append(AdminPublish(tenant: tenant, message: message))
+            } catch {
+                throw error.about("retained", index)
+            }
+        }
+        request.audit.note(tenant)
+        request.audit.describe("\(items.count) retained messages")
+        return ImportOutcome.response(
+            try await client.map(publishes) { publish throws(Problem) in
+                try await store(publish, keepsExisting: keepsExisting, client)
+            })
+    }
+
+    /// Stores a message without delivering it, and reads it back.
+    private static func store(_ publish: AdminPublish, keepsExisting: Bool, _ client: AdminClient)
+        async throws(Problem) -> ImportOutcome
+    {
+        let (new, subject) = (publish.message, "topic '\(publish.message.topic.text)'")
+        do throws(Problem) {
+            let old = try await find(new.topic, publish.tenant, client)?.message
+            if let old {
+                if keepsExisting { return .skipped }
+                if (old.payload, old.qos, old.properties, old.expirySeconds)
+                    == (new.payload, new.qos, new.properties, nil), new.expirySeconds == nil
+                {
+                    return .unchanged
+                }
+            }
+            _ = try await PublishEndpoint.send(publish, client)
+            let stored = try await find(new.topic, publish.tenant, client)?.message
+            guard stored?.payload == new.payload, stored?.qos == new.qos else {
+                return .failed(
+                    "\(subject): the message was gone or different when it was read back")
+            }
+            return old == nil ? .created : .replaced
+        } catch {
+            return try ImportOutcome(error, of: subject)
+        }
+    }
+}

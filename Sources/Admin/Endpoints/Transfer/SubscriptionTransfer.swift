@@ -1,0 +1,165 @@
+import Base
+import NodeAPI
+import Policy
+
+/// Endpoints that export the subscriptions of persistent sessions, and import them. An import
+/// creates the sessions whose clients have not connected yet.
+enum SubscriptionTransfer {
+    static let routes = [
+        Route("GET", "/api/v1/export/subscriptions", role: .viewer, scope: .tenant, export),
+        Route("POST", "/api/v1/import/subscriptions", role: .operator, scope: .tenant, importAll),
+    ]
+
+    /// A subscription with its session.
+    private struct Item: Codable {
+        let clientID, user: String
+        let sessionExpiryInterval: Int?
+        let subscription: SubscriptionBody
+    }
+
+    private struct ImportBody: Decodable {
+        let subscriptions: [Item]
+    }
+
+    /// The checked items of one client.
+    private struct Wanted {
+        let name: AdminSessionName
+        let user: [UInt8]
+        let expirySeconds: UInt32
+        var subscriptions: [AdminSubscription] = []
+
+        init(_ item: Item, in tenant: TenantName) throws(Problem) {
+            name = AdminSessionName(tenant: tenant, clientID: Array(item.clientID.utf8))
+            user = Array(item.user.utf8)
+            guard (1...0xFFFF).contains(name.clientID.count), !name.clientID.contains(0) else {
+                throw .member("clientID", "1 to 65535 bytes without U+0000")
+            }
+            guard user.count <= StoredLimits.nameBytesMax else {
+                throw .member("user", "at most \(StoredLimits.nameBytesMax) bytes")
+            }
+            expirySeconds = UInt32(
+                try item.sessionExpiryInterval.checked("sessionExpiryInterval", 1...0xFFFF_FFFF)
+                    ?? 0)
+        }
+    }
+
+    /// A page is the response of one range, with the subscriptions that it has cut off.
+    private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "limit", "cursor")
+        var list = AdminList(tenant: try request.tenant())
+        list.limit = try request.limit()
+        list.cursor = try PageCursor(request.query("cursor")).inner
+        list.search.listsSubscriptions = true
+        list.search.requireSubscription()
+        guard
+            case .sessionPage(let page) = try await request.client.queryOrThrow(
+                .storedSessions(list))
+        else { throw Problem(.unavailable) }
+        var items: [Item] = []
+        for session in page.sessions where session.expirySeconds > 0 {
+            items += try await subscriptions(of: session, list.tenant, request.client).map {
+                Item(
+                    clientID: session.clientID.text, user: session.user.text,
+                    sessionExpiryInterval: Int(session.expirySeconds),
+                    subscription: SubscriptionBody($0))
+            }
+        }
+        return .json(Page(items, cursor: PageCursor(next: page.cursor)))
+    }
+
+    private static func subscriptions(
+        of session: AdminSession, _ tenant: TenantName, _ client: AdminClient
+    ) async throws(Problem) -> [AdminSubscription] {
+        let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
+        var found = session.subscriptions
+        while found.count < session.subscriptionCount {
+            let response = try await client.queryOrThrow(
+                .subscriptions(name, skip: UInt32(found.count)))
+            guard case .subscriptionPage(let page, _) = response else {
+                throw Problem(.unavailable)
+            }
+            if page.isEmpty { break }
+            found += page
+        }
+        return found
+    }
+
+    private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant")
+        let (tenant, client) = (try request.tenant(), request.client)
+        let items = try request.decode(ImportBody.self).subscriptions
+        try Problem.checkImportSize("subscriptions", items.count)
+        var sessions: [Wanted] = []
+        for (index, item) in items.enumerated() {
+            do throws(Problem) {
+                let wanted = try Wanted(item, in: tenant)
+                let place = sessions.lastIndex { $0.name == wanted.name } ?? sessions.count
+                if place == sessions.count { sessions.append(wanted) }
+                guard sessions[place].user == wanted.user else {
+                    throw .member("user", "the same for all subscriptions of a client")
+                }
+                sessions[place].subscriptions.append(try AdminSubscription(item.subscription))
+            } catch {
+                throw error.about("subscriptions", index)
+            }
+        }
+        request.audit.describe("\(items.count) subscriptions of \(sessions.count) sessions")
+        let outcomes = try await client.map(sessions) { one throws(Problem) in
+            try await store(one, client)
+        }
+        return ImportOutcome.response(outcomes.flatMap { $0 })
+    }
+
+    private static func store(_ wanted: Wanted, _ client: AdminClient) async throws(Problem)
+        -> [ImportOutcome]
+    {
+        let subject = "client '\(wanted.name.clientID.text)'"
+        do {
+            try await prepare(wanted, client)
+        } catch {
+            return Array(
+                repeating: try ImportOutcome(error, of: subject), count: wanted.subscriptions.count)
+        }
+        var outcomes: [ImportOutcome] = []
+        for subscription in wanted.subscriptions {
+            do throws(Problem) {
+                let response = try await client.queryOrThrow(.subscribe(wanted.name, subscription))
+                guard case .subscribed(_, let isNew) = response else { throw Problem(.unavailable) }
+                outcomes.append(isNew ? .created : .replaced)
+            } catch {
+                outcomes.append(
+                    try ImportOutcome(error, of: "\(subject), filter '\(subscription.filter.text)'")
+                )
+            }
+        }
+        return outcomes
+    }
+
+    /// Returns once the user has a persistent session with the client ID.
+    private static func prepare(_ wanted: Wanted, _ client: AdminClient) async throws(Problem) {
+        let found = await client.ask(.session(wanted.name), .any(0))
+        if case .refused(let refusal) = found, refusal != .notFound { throw Problem(refusal) }
+        if case .session(let session) = found {
+            guard session.isStored else {
+                throw Problem(.conflict, "conflict", "it is connected with a clean session")
+            }
+            guard session.user == wanted.user else {
+                throw Problem(
+                    .conflict, "conflict", "its session belongs to the user '\(session.user.text)'")
+            }
+            // An earlier preparation may have failed between its two commands.
+            let hasClient = session.owner.map { $0.token != SessionPreparation.connectionToken }
+            if !session.isOnline || hasClient == true { return }
+        }
+        let preparation = SessionPreparation(
+            wanted.name, user: wanted.user, expirySeconds: wanted.expirySeconds)
+        guard case .bytes(let result) = try await client.queryOrThrow(.data(.prepare(preparation)))
+        else { throw Problem(.unavailable) }
+        guard let failure = SessionPreparation.failure(in: result) else { return }
+        throw failure == .busy
+            ? Problem(.conflict, "conflict", "its session has just begun or ended; retry")
+            : .quota(
+                "the tenant allows no further persistent session (TotalPersistentSessions, "
+                    + "TotalPersistentSessionSpaceBytes or MaxSessionExpirySeconds)")
+    }
+}

@@ -1,0 +1,62 @@
+import Base
+import Inbox
+import Policy
+
+/// Creates an offline persistent session for a client that has not connected yet.
+///
+/// A connection that does not exist attaches and detaches. It has no owner epoch, so the inbox
+/// rejects both commands as stale if a real client has attached first.
+package struct SessionPreparation: Equatable, Sendable {
+    /// No real connection has this token.
+    package static let connectionToken = UInt64.max
+
+    package let name: AdminSessionName
+    private let user: [UInt8]
+    /// 0 for the expiry interval of the tenant's MQTT 3.x sessions.
+    private let expirySeconds: UInt32
+
+    package init(_ name: AdminSessionName, user: [UInt8], expirySeconds: UInt32) {
+        self.name = name
+        self.user = user
+        self.expirySeconds = expirySeconds
+    }
+
+    private var session: SessionName {
+        SessionName(tenant: name.tenant.bytes, clientID: name.clientID)
+    }
+
+    package func attach(
+        at address: WorkerAddress, _ settings: TenantSettings, _ limits: QueueLimits, hasRoom: Bool
+    ) -> InboxCommand {
+        let wanted = expirySeconds == 0 ? settings.mqtt3SessionSeconds : expirySeconds
+        var command = AttachCommand(
+            session: session, principal: user, ownerEpoch: .none, address: address,
+            connectionToken: Self.connectionToken, cleanStart: false,
+            expirySeconds: min(wanted, settings.mqtt5SessionSecondsMax), limits: limits,
+            tenantSessionsMax: UInt32(clamping: settings.totalPersistentSessions))
+        command.isNewRefused = !hasRoom
+        return .attach(command)
+    }
+
+    package var detach: InboxCommand {
+        .detach(DetachCommand(session: session, ownerEpoch: .none, reason: .discardWill))
+    }
+
+    /// Why the result of the attach command is not a session, or nil if it is one.
+    package static func failure(in result: [UInt8]) -> AdminFailure? {
+        if InboxResult.status(of: result) == .staleOwner { return .busy }
+        return AttachResult.decode(result)?.isStored == true ? nil : .quotaExceeded
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        name.encode(into: &writer)
+        writer.append(lengthPrefixed16: user)
+        writer.append(bigEndian: expirySeconds)
+    }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+        name = try AdminSessionName(bytes, &reader)
+        user = try reader.bytes16(bytes)
+        expirySeconds = try reader.readUInt32(bytes)
+    }
+}
