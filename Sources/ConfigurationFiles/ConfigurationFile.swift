@@ -27,6 +27,11 @@ package struct ConfigurationFile {
         } catch {
             throw OptionError(.file(path: path, line: 1), error.problem)
         }
+        do {
+            try ForeignFile.refuse(bytes, path: path)
+        } catch {
+            throw OptionError(.file(path: path, line: 1), "\(error.problem); \(error.remedy)")
+        }
         return try parse(bytes, path: path)
     }
 

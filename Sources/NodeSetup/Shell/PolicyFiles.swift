@@ -4,15 +4,17 @@ import Policy
 /// Reads the password, rule, ban and API key files. Blocks, so it must not run on an event loop.
 package enum PolicyFiles {
     package static func passwords(_ path: String) throws(PolicyFileError) -> PasswordTable {
-        try PasswordTable(bytes(path), path: path)
+        try decode(path) { bytes, path throws(PolicyFileError) in
+            try PasswordTable(bytes, path: path)
+        }
     }
 
     package static func rules(
         _ path: String, format: AccessFormat
     ) throws(PolicyFileError) -> AccessTable {
         switch format {
-        case .apus: try AccessFileDecoder.decode(bytes(path), path: path)
-        case .mosquitto: try MosquittoAccessDecoder.decode(bytes(path), path: path)
+        case .apus: try decode(path, AccessFileDecoder.decode)
+        case .mosquitto: try decode(path, MosquittoAccessDecoder.decode)
         }
     }
 
@@ -31,6 +33,19 @@ package enum PolicyFiles {
             try? APIKeyTable.read(configuration.admin.apiKeyFile).warnings,
         ]
         return all.flatMap { $0?.messages ?? [] }
+    }
+
+    /// If the file is invalid because it belongs to another broker, the error says that.
+    private static func decode<Table>(
+        _ path: String, _ decoder: ([UInt8], String) throws(PolicyFileError) -> Table
+    ) throws(PolicyFileError) -> Table {
+        let bytes = try bytes(path)
+        do {
+            return try decoder(bytes, path)
+        } catch {
+            try ForeignFile.refuse(bytes, path: path)
+            throw error
+        }
     }
 
     package static func bytes(_ path: String) throws(PolicyFileError) -> [UInt8] {

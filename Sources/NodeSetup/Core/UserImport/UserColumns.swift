@@ -12,7 +12,7 @@ struct UserColumns {
             switch self {
             case .user:
                 ["username", "user", "login", "userid", "clientid", "deviceid", "device", "name"]
-            case .tenant: ["tenant", "tenantid", "tenantname"]
+            case .tenant: ["tenant", "tenantid", "tenantname", "namespace"]
             case .password: ["password", "passwd", "secret"]
             case .hash: ["passwordhash", "hash"]
             case .salt: ["salt"]
@@ -23,13 +23,15 @@ struct UserColumns {
 
     /// A title and notes may come before the header.
     private static let headerLineMax = 20
+    /// Marks the members of a JSON object, which are read like columns.
+    static let noDelimiter: UInt8 = 0
 
     let header: CSVReader.Row
     let delimiter: UInt8
     private let headings: [String]
     private var indexes: [Field: Int] = [:]
 
-    private init(_ header: CSVReader.Row, delimiter: UInt8) {
+    init(_ header: CSVReader.Row, delimiter: UInt8) {
         self.header = header
         self.delimiter = delimiter
         let headings = header.cells.map { cell in
@@ -87,7 +89,10 @@ struct UserColumns {
     }
 
     /// The trimmed value of a field; empty if the file or the row lacks it.
-    func value(_ field: Field, in row: CSVReader.Row) -> String { cell(field, row).text.trimmed }
+    func value(_ field: Field, in row: CSVReader.Row) -> String {
+        let text = cell(field, row).text.trimmed
+        return delimiter == Self.noDelimiter ? text : SpreadsheetText.value(of: text)
+    }
 
     /// The password. Spaces around it may be padding or part of it, so they need quotes, unless
     /// the header shows that the file is padded.

@@ -29,6 +29,14 @@ package struct UserFile: Sendable {
     private let splitsNames: Bool
     /// The line of each `tenant/user`.
     private var lineNumbers: [ExactName: Int] = [:]
+    /// The ignored columns of which a warning has told.
+    private var ignored: [String] = []
+
+    /// An empty list.
+    package init(tenant: TenantName?, splitsNames: Bool) {
+        self.tenant = tenant
+        self.splitsNames = splitsNames
+    }
 
     /// Reads users with their passwords. Without a format, the file is CSV, or else a password
     /// file, whose passwords are hashed unless `isPlain` is set.
@@ -85,7 +93,9 @@ package struct UserFile: Sendable {
         }
     }
 
-    static func text(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [UInt8] {
+    /// The file as UTF-8.
+    package static func text(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [UInt8] {
+        try ForeignFile.refuse(bytes, path: path)
         if bytes.starts(with: [0x50, 0x4B, 3, 4]) || bytes.starts(with: [0xD0, 0xCF, 0x11, 0xE0]) {
             throw PolicyFileError(
                 path: path, problem: "is a workbook or an archive", remedy: "save it as CSV UTF-8")
@@ -108,6 +118,13 @@ package struct UserFile: Sendable {
         _ text: [UInt8], path: String, _ terms: ImportedCredential.Terms
     ) throws(PolicyFileError) {
         for line in try TextFile.entries(text, path: path) {
+            guard
+                !["{\"", "[{", "\""].contains(where: line.text.hasPrefix)
+                    || !line.text.contains("\":")
+            else {
+                throw line.error(
+                    "looks like JSON", "remove whatever comes before its first bracket")
+            }
             guard let (name, password) = line.text.cut(at: ":") else {
                 throw line.error(
                     "has no 'user:' before the password",
@@ -126,25 +143,54 @@ package struct UserFile: Sendable {
         _ lines: [TextFile.RawLine], _ columns: UserColumns, _ terms: ImportedCredential.Terms?
     ) throws(PolicyFileError) {
         let header = columns.header.line
-        try columns.checkUnique()
-        if !columns.unused.isEmpty {
-            let names = columns.unused.joined(separator: ", ").excerpt
-            warnings.add(header.error("the columns \(names) are ignored", "rename any that matter"))
-        }
+        try check(columns)
         var reader = CSVReader(
             lines[header.number...], delimiter: columns.delimiter, path: header.path)
         while let row = try reader.next() {
             guard try columns.isUser(row) else { continue }
-            let name = columns.value(.user, in: row)
-            try Self.checkUnrounded(name, row.line)
-            let credential = try Self.credential(row, columns, terms)
-            try add(user(name, credential, in: tenant(row, columns)), row.line)
-            let flag = columns.value(.superuser, in: row)
-            if flag == "1" || Units.flag(flag) == true {
-                warnings.add(
-                    row.line.error(
-                        "the superuser becomes an ordinary user", "allow its topics in the rules"))
-            }
+            try add(row, columns, terms)
+        }
+    }
+
+    /// Adds the user that the members of a JSON object describe.
+    package mutating func add(
+        _ members: [(name: String, text: String)], _ line: TextLine,
+        _ terms: ImportedCredential.Terms?
+    ) throws(PolicyFileError) {
+        let members = members.filter { $0 != ("namespace", "") }
+        let header = CSVReader.Row(line: line, cells: members.map { .init(text: $0.name) })
+        let columns = UserColumns(header, delimiter: UserColumns.noDelimiter)
+        guard columns.has(.user), terms == nil || columns.has(.password) || columns.has(.hash)
+        else {
+            throw line.error(
+                "is not a user with a password", "give user_id, and password or password_hash")
+        }
+        try check(columns)
+        let cells = members.map { CSVReader.Cell(text: $0.text, isQuoted: true) }
+        try add(CSVReader.Row(line: line, cells: cells), columns, terms)
+    }
+
+    private mutating func check(_ columns: UserColumns) throws(PolicyFileError) {
+        try columns.checkUnique()
+        guard !columns.unused.isEmpty, columns.unused != ignored else { return }
+        ignored = columns.unused
+        let names = ignored.joined(separator: ", ").excerpt
+        warnings.add(
+            columns.header.line.error("the columns \(names) are ignored", "rename any that matter"))
+    }
+
+    private mutating func add(
+        _ row: CSVReader.Row, _ columns: UserColumns, _ terms: ImportedCredential.Terms?
+    ) throws(PolicyFileError) {
+        let name = columns.value(.user, in: row)
+        try Self.checkUnrounded(name, row.line)
+        let credential = try Self.credential(row, columns, terms)
+        try add(user(name, credential, in: tenant(row, columns)), row.line)
+        let flag = columns.value(.superuser, in: row)
+        if flag == "1" || Units.flag(flag) == true {
+            warnings.add(
+                row.line.error(
+                    "the superuser becomes an ordinary user", "allow its topics in the rules"))
         }
     }
 
@@ -181,7 +227,7 @@ package struct UserFile: Sendable {
     }
 
     /// A spreadsheet saves a long number, such as an IMEI, as 3.56938E+14.
-    static func checkUnrounded(_ text: String, _ line: TextLine) throws(PolicyFileError) {
+    package static func checkUnrounded(_ text: String, _ line: TextLine) throws(PolicyFileError) {
         guard let (mantissa, exponent) = text.cut(at: "E"), exponent.hasPrefix("+"),
             Int(exponent) != nil, mantissa.first?.isNumber == true,
             mantissa.allSatisfy({ $0.isNumber || $0 == "." || $0 == "," })

@@ -1,0 +1,25 @@
+import ArgumentParser
+import Base
+import Ctl
+import Policy
+
+/// A subcommand of `apus migrate` that prints one file of another broker in the format of Apus.
+protocol FileConversion: ParsableCommand {
+    var file: String { get }
+    func convert(_ bytes: [UInt8]) throws -> (text: String, warnings: [String])
+}
+
+extension FileConversion {
+    private static var bytesMax: Int { 16 << 20 }
+
+    func run() throws {
+        do {
+            let (text, warnings) = try convert(FileBytes.read(file, limit: Self.bytesMax))
+            try Terminal.write(Array(text.utf8))
+            for warning in warnings { Terminal.printError("warning: " + warning) }
+        } catch {
+            Terminal.printError("error: \(error)")
+            throw ExitCode.failure
+        }
+    }
+}

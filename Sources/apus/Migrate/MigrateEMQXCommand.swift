@@ -1,0 +1,18 @@
+import ArgumentParser
+import Migration
+
+/// `apus migrate emqx`.
+struct MigrateEMQXCommand: FileConversion {
+    static let configuration = CommandConfiguration(
+        commandName: "emqx", abstract: "Print EMQX's acl.conf as a rule file.",
+        discussion: "For EMQX's users, see 'apus ctl users import'.")
+
+    @Argument(help: "The acl.conf.", completion: .file()) var file: String
+    @Flag(help: "Let clients that may read every topic subscribe to #, despite {eq, \"#\"}.")
+    var ignoreEq = false
+
+    func convert(_ bytes: [UInt8]) throws -> (text: String, warnings: [String]) {
+        let rules = try EMQXRules(bytes, path: file, ignoresEq: ignoreEq)
+        return (rules.text, rules.warnings.messages)
+    }
+}
