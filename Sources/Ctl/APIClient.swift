@@ -86,6 +86,9 @@ struct APIClient {
 
     private func failure(_ status: Int, _ problem: JSONValue?) -> CtlError {
         if status == 401 {
+            if problem?["code"] == "keyExpired", let detail = problem?["detail"]?.text {
+                return CtlError(.unauthorized, detail)
+            }
             let fault = key == nil ? "an API key is required" : "the API key was rejected"
             let hint = key == nil ? InstalledKey.hint : ""
             return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint)

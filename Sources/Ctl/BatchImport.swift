@@ -1,33 +1,53 @@
 import JSONCoding
 
-/// Sends the entries of a file in batches, and adds up the responses. Each batch is atomic, and
-/// importing an entry again is harmless, so a failed import can simply be repeated.
+/// Sends the entries of a file in batches, and adds up the responses. Importing an entry again is
+/// harmless, so a failed import can simply be repeated.
 struct BatchImport {
-    private static let batchMax = 1_000
+    /// For entries that a node commits one by one, within the timeout of the request.
+    static let separateItemsMax = 120
+    /// Only a batch of one entry is larger.
+    private static let batchBytesMax = 1 << 20
 
-    /// The plural of what is imported. It is also the route's last segment and the body's member.
+    /// The route's last segment and the body's member.
     let kind: String
     let entries: [JSONValue]
     var warnings: [String]
+    /// The plural of what is imported, if that is not `kind`.
+    var noun: String?
+    var batchMax = 1_000
+    /// The entries that the caller has left out.
+    var skipped = 0
+    var keepsExisting = false
+
+    private func batch(at start: Int) -> [JSONValue] {
+        var bytes = 0
+        let batch = entries[start...].prefix(batchMax).prefix {
+            bytes += $0.encoded.count
+            return bytes <= Self.batchBytesMax
+        }
+        return batch.isEmpty ? [entries[start]] : Array(batch)
+    }
 
     func run(_ client: APIClient, tenant: String?) throws(CtlError) -> CtlReport {
         var totals = ImportTotals(warnings: warnings)
+        totals.add(["skipped": .integer(skipped)])
         let notes = try client.warnings(ifUnknown: tenant)
-        for start in stride(from: 0, to: entries.count, by: Self.batchMax) {
-            let batch = JSONValue.list(Array(entries[start...].prefix(Self.batchMax)))
+        let path = APIPath("import", kind).with([
+            "tenant": tenant, "keepExisting": keepsExisting ? "true" : nil,
+        ])
+        var start = 0
+        while start < entries.count {
+            let batch = batch(at: start)
             let response: JSONValue
             do throws(CtlError) {
-                response = try client.send(
-                    .post, APIPath("import", kind).with(["tenant": tenant]),
-                    body: .object([JSONMember(kind, batch)]))
+                response = try client.send(.post, path, body: [kind: .list(batch)])
             } catch {
-                throw error.after(importing: start, of: entries.count, kind)
+                throw error.after(importing: start, of: entries.count, noun ?? kind)
             }
             totals.add(response)
+            start += batch.count
         }
-        return CtlReport(
-            json: .object(totals.members), text: "Imported \(kind): \(totals.text).",
-            notes: notes, isUnchanged: totals.isUnchanged)
+        return totals.report(noun ?? kind, notes: notes)
     }
 }
 

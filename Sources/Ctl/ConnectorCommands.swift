@@ -10,7 +10,10 @@ protocol ConnectorGroup: ParsableCommand {
 /// The subcommands that sinks and sources have in common.
 enum ConnectorCommands<Group: ConnectorGroup> {
     static var all: [any ParsableCommand.Type] {
-        [Import.self, List.self, Show.self, Pause.self, Resume.self, Delete.self, DeadLetters.self]
+        [
+            Import.self, Export.self, List.self, Show.self, Pause.self, Resume.self, Delete.self,
+            DeadLetters.self,
+        ]
     }
 
     private static var collection: String { "\(Group.role)s" }
@@ -43,6 +46,26 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let parsed = try DefinitionFile(read(file), path: file, Group.role, name: name)
             return dryRun ? parsed.preview : try parsed.store(api)
+        }
+    }
+
+    struct Export: CtlSubcommand {
+        static var configuration: CommandConfiguration {
+            .init(abstract: "Print the definitions as JSON.")
+        }
+
+        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let items = try api.send(.get, APIPath(collection).with(["tenant": tenant])).items(
+                "items")
+            guard items.allSatisfy({ $0["definition"] != nil }) else {
+                throw CtlError(.refused, "only an admin key without a tenant may read definitions")
+            }
+            return CtlReport(
+                exporting: items.map { $0.setting("role", to: .text(Group.role.rawValue)) },
+                collection, members: "role", "name", "paused", "definition")
         }
     }
 

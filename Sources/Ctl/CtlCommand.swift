@@ -40,6 +40,7 @@ extension CtlSubcommand {
         do throws(CtlError) {
             let report = try perform(try options.client())
             try report.write(asJSON: options.json)
+            if let failure = report.failure { throw failure }
         } catch {
             Terminal.printError("error: \(error.text.printable)")
             throw ExitCode(error.kind.rawValue)

@@ -11,6 +11,10 @@ package struct CtlReport {
     var raw: [UInt8]?
     /// Whether the command asked for a change that had no effect.
     var isUnchanged = false
+    /// Whether the command has written its standard output itself.
+    var isPrinted = false
+    /// Why the command fails, although it has a result to print.
+    var failure: CtlError?
 
     package init(
         json: JSONValue, text: String, notes: [String] = [], raw: [UInt8]? = nil,
@@ -50,7 +54,7 @@ package struct CtlReport {
         let line = asJSON ? json.printable : Array(text.utf8)
         let bytes = (asJSON ? nil : raw) ?? line + [0x0A]
         do {
-            try Terminal.write(bytes)
+            if !isPrinted { try Terminal.write(bytes) }
         } catch {
             if error.isClosedPipe { return }
             throw CtlError(

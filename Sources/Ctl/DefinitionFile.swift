@@ -1,16 +1,19 @@
 import ConfigurationFiles
 import JSONCoding
+import Migration
 import NodeSetup
 import Policy
 import SinkRuntime
 import Sinks
 
-/// The valid sinks and sources of a file: one in YAML or JSON, or the bridges of a mosquitto.conf.
+/// The valid sinks and sources of a file: one in YAML or JSON, those of an export, or the bridges
+/// of a mosquitto.conf.
 struct DefinitionFile {
     struct Entry {
         let role: StoredConnector.Role
         let name: String
         let json: JSONValue
+        var isPaused = false
 
         var text: String { String(decoding: json.encoded, as: UTF8.self) }
     }
@@ -21,6 +24,18 @@ struct DefinitionFile {
     init(_ bytes: [UInt8], path: String, _ role: StoredConnector.Role, name: String?)
         throws(CtlError)
     {
+        try CtlError.reading {
+            try ForeignFile.refuse(bytes, path: path, except: .mosquittoConfiguration)
+        }
+        if JSONRecords.recognizes(bytes), let records = try? JSONRecords.read(bytes, path: path),
+            records.allSatisfy({ $0.json["definition"] != nil })
+        {
+            guard name == nil || records.count == 1 else {
+                throw CtlError(.usage, "\(path) has \(records.count) definitions; omit the name")
+            }
+            for record in records { try add(record, role, name: name) }
+            return
+        }
         if MosquittoBridges.recognizes(bytes) {
             let bridges = try CtlError.reading { try MosquittoBridges(bytes, path: path) }
             notes = bridges.notes.map { "warning: " + $0 }
@@ -39,13 +54,31 @@ struct DefinitionFile {
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
             throw CtlError(.usage, "the definition has no name; add one, or give --name")
         }
+        try add(Entry(role: role, name: name, json: json), path: path)
+    }
+
+    /// Takes an item of `export`, or the output of `show --json`.
+    private mutating func add(
+        _ record: JSONRecords.Record, _ role: StoredConnector.Role, name: String?
+    ) throws(CtlError) {
+        let (json, place) = (record.json, "\(record.line.path):\(record.line.number)")
+        guard let chosen = name ?? json["name"]?.text, let definition = json["definition"],
+            let role = StoredConnector.Role(rawValue: json["role"]?.text ?? role.rawValue),
+            let isPaused = (json["paused"] ?? .flag(false)).flag
+        else { throw CtlError(.usage, "\(place): 'name', 'role' or 'paused' is not valid") }
+        let renamed = name == nil ? definition : definition.setting("name", to: nil)
+        try add(Entry(role: role, name: chosen, json: renamed, isPaused: isPaused), path: place)
+    }
+
+    private mutating func add(_ entry: Entry, path: String) throws(CtlError) {
         do {
-            let definition = try ConnectorDefinition(role, name: name, json: json.encoded)
-            if let warning = definition.warning { notes = ["warning: " + warning] }
+            let definition = try ConnectorDefinition(
+                entry.role, name: entry.name, json: entry.json.encoded)
+            if let warning = definition.warning { notes.append("warning: " + warning) }
         } catch {
             throw CtlError(.usage, "\(path): \(error)")
         }
-        entries = [Entry(role: role, name: name, json: json)]
+        entries.append(entry)
     }
 
     /// A definition accepts numbers and flags as strings.
@@ -78,7 +111,10 @@ struct DefinitionFile {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
                 let before = try api.current(path)
-                let stored = try api.send(.put, path, body: entry.json)
+                var stored = try api.send(.put, path, body: entry.json)
+                if entry.isPaused {
+                    stored = try api.send(.post, APIPath("\(entry.role)s", entry.name, "pause"))
+                }
                 items.append(stored)
                 if !stored.agrees(with: before, in: "revision") { isUnchanged = false }
             } catch {

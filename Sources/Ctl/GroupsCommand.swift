@@ -5,7 +5,10 @@ import JSONCoding
 struct GroupsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "groups", abstract: "Declare how shared groups divide and keep messages.",
-        subcommands: [Define.self, List.self, Show.self, Delete.self])
+        subcommands: [
+            Define.self, List.self, Show.self, Delete.self, DefinitionImport<Self>.self,
+            Export.self,
+        ])
 
     /// The group that a subcommand is about.
     struct Target: ParsableArguments {

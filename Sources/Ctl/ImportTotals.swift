@@ -2,9 +2,12 @@ import JSONCoding
 
 /// The sum of the responses to the batches of one import. Each warning is kept once.
 struct ImportTotals {
+    private static let shownFailuresMax = 20
+
     private var counts = [("created", 0), ("replaced", 0), ("skipped", 0)]
     /// The records that were created, or replaced by a different one.
     private var changes = 0
+    private var failureCount = 0
     private var warnings: [String]
 
     init(warnings: [String]) { self.warnings = warnings }
@@ -13,8 +16,25 @@ struct ImportTotals {
         func count(_ name: String) -> Int { response[name]?.integer ?? 0 }
         counts = counts.map { ($0, $1 + count($0)) }
         changes += count("created") + count("replaced") - count("unchanged")
-        let received = (response["warnings"]?.list ?? []).compactMap(\.text)
-        warnings += received.filter { !warnings.contains($0) }
+        let failures = response["failures"]?.list ?? []
+        let shown = failures.prefix(max(Self.shownFailuresMax - failureCount, 0))
+        failureCount += failures.count
+        for text in ((response["warnings"]?.list ?? []) + shown).compactMap(\.text)
+        where !warnings.contains(text) {
+            warnings.append(text)
+        }
+    }
+
+    func report(_ things: String, notes: [String] = []) -> CtlReport {
+        var report = CtlReport(
+            json: JSONValue.object(members).adding(["failed": .nonZero(UInt64(failureCount))]),
+            text: "Imported \(things): \(text).", notes: notes,
+            isUnchanged: isUnchanged && failureCount == 0)
+        if failureCount > 0 {
+            report.failure = CtlError(
+                .refused, "\(failureCount) of the \(things) failed; repeating the import is safe")
+        }
+        return report
     }
 
     var isUnchanged: Bool { changes == 0 }

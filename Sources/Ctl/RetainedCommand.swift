@@ -6,8 +6,10 @@ import JSONCoding
 /// `apus ctl retained`: the retained messages of a tenant.
 struct RetainedCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "retained", abstract: "List, read and delete retained messages.",
-        subcommands: [List.self, Show.self, Delete.self, Expire.self])
+        commandName: "retained", abstract: "List, read, copy and delete retained messages.",
+        subcommands: [
+            List.self, Show.self, Delete.self, Expire.self, Copy.self, Import.self, Export.self,
+        ])
 
     private static func refuseFilter(
         _ topic: String, _ scope: TenantOption, instead command: String

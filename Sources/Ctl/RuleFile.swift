@@ -1,4 +1,5 @@
 import ArgumentParser
+import NodeSetup
 import Policy
 
 /// Checks a rule file before it is imported, so that errors name the file and the command's flags.
@@ -6,6 +7,7 @@ enum RuleFile {
     static func text(_ bytes: [UInt8], path: String, format: AccessFormat) throws(CtlError)
         -> String
     {
+        try CtlError.reading { try ForeignFile.refuse(bytes, path: path) }
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw CtlError(.usage, "\(path) is not UTF-8 text (it may be Windows-1252)")
         }

@@ -1,12 +1,13 @@
 import ArgumentParser
 import JSONCoding
+import Migration
 import Policy
 
 /// `apus ctl rules`: the access rules of the replicated configuration.
 struct RulesCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rules", abstract: "Manage the access rules of the cluster and its tenants.",
-        subcommands: [List.self, Show.self, Import.self, Delete.self])
+        subcommands: [List.self, Show.self, Import.self, Export.self, Delete.self])
 
     /// `apus ctl rules list`.
     struct List: CtlSubcommand {
@@ -51,8 +52,8 @@ struct RulesCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Replace a rule set with the rules of a file.", aliases: ["set"])
 
-        @Argument(help: "The rule file, or - for standard input.", completion: .file()) var file:
-            String
+        @Argument(help: "A rule file or an export, or - for standard input.", completion: .file())
+        var file: String
         @Option(help: "Use mosquitto for an acl_file.") var format = AccessFormat.apus
         @Flag(help: "Let the tenant's own keys change these rules.") var unlocked = false
         @OptionGroup var scope: ScopeOption
@@ -60,7 +61,9 @@ struct RulesCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let text = try RuleFile.text(readText(file), path: fileName, format: format)
+            let bytes = try readText(file)
+            if JSONRecords.recognizes(bytes) { return try store(export: bytes, client) }
+            let text = try RuleFile.text(bytes, path: fileName, format: format)
             let path = scope.add(to: APIPath("rules"))
             let warnings = try client.warnings(ifUnknown: scope.tenant)
             let before = try client.current(path)

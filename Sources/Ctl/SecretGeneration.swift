@@ -1,4 +1,5 @@
 import JSONCoding
+import NodeSetup
 import Policy
 
 /// Has a node generate the secrets of many users, in batches.
@@ -67,18 +68,11 @@ struct SecretGeneration {
 
     /// The names are the operator's own, and have no control characters.
     private static func write(_ rows: [[String]]) throws(CtlError) {
-        let lines = rows.map { $0.map(quoted).joined(separator: ",") + "\n" }
+        let lines = rows.map(SpreadsheetText.row)
         do {
             try Terminal.write(Array(lines.joined().utf8))
         } catch {
             throw CtlError(.outcomeUnknown, "cannot write to standard output: \(error)")
         }
-    }
-
-    private static func quoted(_ value: String) -> String {
-        guard value.unicodeScalars.contains(where: { $0 == "," || $0 == "\"" }) else {
-            return value
-        }
-        return "\"" + value.unicodeScalars.map { $0 == "\"" ? "\"\"" : String($0) }.joined() + "\""
     }
 }

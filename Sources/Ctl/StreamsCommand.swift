@@ -7,6 +7,7 @@ struct StreamsCommand: ParsableCommand {
         commandName: "streams", abstract: "Keep the history of topics, and read it.",
         subcommands: [
             Define.self, List.self, Show.self, Read.self, Series.self, Purge.self, Delete.self,
+            DefinitionImport<Self>.self, Export.self,
         ])
 
     /// The stream that a subcommand is about.

@@ -1,11 +1,15 @@
 import ArgumentParser
+import JSONCoding
+import Migration
 
 /// `apus ctl subscriptions`: the subscriptions and shared groups of a tenant.
 struct SubscriptionsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "subscriptions",
         abstract: "Find and change subscriptions; show shared groups.",
-        subcommands: [List.self, Add.self, Delete.self, Groups.self, Queue.self])
+        subcommands: [
+            List.self, Add.self, Delete.self, Groups.self, Queue.self, Import.self, Export.self,
+        ])
 
     /// `apus ctl subscriptions list`.
     struct List: CtlSubcommand {
@@ -39,9 +43,38 @@ struct SubscriptionsCommand: ParsableCommand {
         @OptionGroup var session: SessionArgument
         @Argument(help: "The topic filter.") var filter: String
         @Option(help: "The maximum QoS.", completion: .qos) var qos = 1
+        @Option(
+            help: ArgumentHelp(
+                "Prepare a persistent session for this user if there is none; '' is no user.",
+                valueName: "user"))
+        var createFor: String?
         @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
+            if let createFor { return try prepare(for: createFor, client) }
+            do {
+                return try subscribe(client)
+            } catch {
+                guard error.status == 404 else { throw error }
+                throw CtlError(
+                    .refused, "\(error.text); --create-for USER prepares one", status: 404)
+            }
+        }
+
+        private func prepare(for user: String, _ client: APIClient) throws(CtlError) -> CtlReport {
+            let row: JSONValue = [
+                "client": .text(session.clientID), "filter": .text(filter), "qos": .integer(qos),
+            ]
+            let list = try CtlError.reading {
+                try SubscriptionFile(row.encoded, path: "arguments", user: user)
+            }
+            guard list.skippedCount == 0 else {
+                throw CtlError(.refused, "only a client itself can subscribe to a group or stream")
+            }
+            return try SubscriptionsCommand.store(list, session.tenant, client)
+        }
+
+        private func subscribe(_ client: APIClient) throws(CtlError) -> CtlReport {
             let before = try client.current(session.path())?["subscriptions"]?.list ?? []
             let granted = try client.send(
                 .post, session.path("subscriptions"),

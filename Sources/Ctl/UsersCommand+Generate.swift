@@ -1,4 +1,5 @@
 import ArgumentParser
+import Migration
 import NodeSetup
 import Policy
 
@@ -32,7 +33,10 @@ extension UsersCommand {
                 let (owner, bytes) = (try tenant.name(), try read(file))
                 let splits = try LoginNames(client).havePrefix
                 let list = try CtlError.reading {
-                    try UserFile(names: bytes, path: file, tenant: owner, splitsNames: splits)
+                    try JSONRecords.recognizes(bytes)
+                        ? UserFile(
+                            json: bytes, path: file, tenant: owner, splitsNames: splits, terms: nil)
+                        : UserFile(names: bytes, path: file, tenant: owner, splitsNames: splits)
                 }
                 guard !list.users.isEmpty else { throw CtlError(.usage, "\(file) has no names") }
                 let users = list.users.map { ($0.tenant?.text, $0.name.text) }

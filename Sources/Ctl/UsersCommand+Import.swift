@@ -1,5 +1,6 @@
 import ArgumentParser
 import JSONCoding
+import Migration
 import NodeSetup
 import Policy
 
@@ -7,7 +8,7 @@ extension UsersCommand {
     /// `apus ctl users import`.
     struct Import: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Store the users of a password file or a CSV file.",
+            abstract: "Store the users of a password file, or of CSV or JSON.",
             discussion: """
                 The users keep their passwords. CSV needs a header with the columns user and \
                 either password or password_hash, and may have tenant and salt. A name of the form \
@@ -102,7 +103,12 @@ extension UsersCommand {
             terms.areRandom = randomSecrets
             let owner = try tenant.name()
             return try CtlError.reading {
-                try UserFile(
+                if JSONRecords.recognizes(bytes) {
+                    return try UserFile(
+                        json: bytes, path: file, tenant: owner, splitsNames: splitsNames,
+                        terms: terms)
+                }
+                return try UserFile(
                     bytes, path: file, format: format, isPlain: plain, tenant: owner,
                     splitsNames: splitsNames, terms: terms)
             }

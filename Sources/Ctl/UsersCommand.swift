@@ -7,7 +7,7 @@ import Policy
 struct UsersCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "users", abstract: "Manage the users that may log in on every node.",
-        subcommands: [List.self, Change.self, Generate.self, Delete.self, Import.self])
+        subcommands: [List.self, Change.self, Generate.self, Delete.self, Import.self, Export.self])
 
     /// `apus ctl users list`.
     struct List: CtlSubcommand {

@@ -32,6 +32,8 @@ struct RemoteInput {
     private var dropped = 0
     /// The packet IDs of the messages that were taken, and not yet acknowledged.
     private var taken: [UInt16] = []
+    /// The packet IDs of PUBRELs, which only a subscriber with QoS 2 gets.
+    private var releases = Set<UInt16>()
 
     init(version: ProtocolVersion) { self.version = version }
 
@@ -47,6 +49,11 @@ struct RemoteInput {
         defer { (messages, messageBytes, largestBytes, dropped) = ([], 0, 0, 0) }
         for entry in messages where entry.packetID != 0 { taken.append(entry.packetID) }
         return (messages, dropped)
+    }
+
+    mutating func takeReleases() -> [UInt16] {
+        defer { releases = [] }
+        return releases.sorted()
     }
 
     mutating func takeUnacknowledged() -> [UInt16] {
@@ -117,6 +124,7 @@ struct RemoteInput {
             hold(
                 (packet.packetID, Self.message(packet, bytes, time: time), nil),
                 size: header.totalSize)
+        case .acknowledgement(.pubrel, let packet): releases.insert(packet.packetID)
         case .acknowledgement, .unsuback, .auth, .connect, .subscribe, .unsubscribe, .pingreq: break
         }
     }

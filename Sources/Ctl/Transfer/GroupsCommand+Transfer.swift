@@ -1,0 +1,32 @@
+import ArgumentParser
+import JSONCoding
+import Policy
+import Sinks
+
+extension GroupsCommand: DefinitionGroup {
+    static let collection = "groups"
+
+    static func check(_ name: String, _ definition: [UInt8]) throws(DefinitionError) {
+        _ = try StoredGroup(name, in: .standard, json: definition)
+    }
+
+    /// `apus ctl groups export`.
+    struct Export: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print a tenant's declarations as JSON.")
+
+        @OptionGroup var tenant: TenantOption
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let declared = try api.allItems(tenant.add(to: APIPath("groups"))).filter {
+                $0["strategy"] != nil
+            }
+            let items = try declared.compactMap { $0["group"]?.text }.sorted().map {
+                name throws(CtlError) in
+                try api.send(.get, tenant.add(to: APIPath("groups", name)))
+            }
+            return CtlReport(exporting: items, "groups", members: "name", "tenant", "definition")
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import JSONCoding
+import Migration
+import Policy
+
+/// Stores the records of an export with one PUT each, after all have been checked.
+struct RecordImport {
+    typealias Put = (path: APIPath, body: JSONValue)
+
+    private var puts: [(line: TextLine, put: Put)] = []
+
+    /// `tenant` is that of `--tenant`. `request` checks a record, and returns its request.
+    init(_ bytes: [UInt8], path: String, tenant: String?, request: (JSONValue) throws -> Put)
+        throws(CtlError)
+    {
+        for (line, json) in try CtlError.reading({ try JSONRecords.read(bytes, path: path) }) {
+            do {
+                let named = json["tenant"] == .null ? nil : json["tenant"].map { $0.text ?? "" }
+                if let named, TenantName(named) == nil || named != tenant ?? named {
+                    throw CtlError(.usage, "the tenant is invalid, or is not that of --tenant")
+                }
+                let put = try request(json)
+                puts.append((line, (put.path.with(["tenant": named ?? tenant]), put.body)))
+            } catch {
+                throw CtlError(
+                    .usage,
+                    "\(line.path):\(line.number): \((error as? CtlError)?.text ?? "\(error)")")
+            }
+        }
+    }
+
+    func run(_ things: String, _ client: APIClient) throws(CtlError) -> CtlReport {
+        var totals = ImportTotals(warnings: [])
+        for (index, (line, put)) in puts.enumerated() {
+            do throws(CtlError) {
+                let before = try client.current(put.path)
+                let stored = try client.send(.put, put.path, body: put.body)
+                let isSame =
+                    stored.agrees(with: before, in: "definition", "format", "locked")
+                    && before?["text"] == put.body["text"]
+                totals.add(
+                    .fields([
+                        before == nil ? "created" : "replaced": .integer(1),
+                        "unchanged": .integer(isSame ? 1 : 0), "warnings": stored["warnings"],
+                    ]))
+            } catch {
+                throw CtlError(error.kind, "\(line.path):\(line.number): \(error.text)")
+                    .after(importing: index, of: puts.count, things)
+            }
+        }
+        return totals.report(things)
+    }
+}

@@ -1,0 +1,49 @@
+import ArgumentParser
+import JSONCoding
+import Policy
+
+extension RulesCommand {
+    /// `apus ctl rules export`.
+    struct Export: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print the stored rule sets as JSON, with their tenants and formats.")
+
+        @Option(help: "Only that of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let caller = try api.send(.get, "whoami")
+            var owners = [tenant ?? caller["tenant"]?.text]
+            if owners == [nil] {
+                owners = try api.allItems(APIPath("rules", "sets")).map { $0["tenant"]?.text }
+            }
+            let items = try owners.map { owner throws(CtlError) in
+                let set = try api.send(.get, APIPath("rules").with(["tenant": owner]))
+                return set.setting("locked", to: set["locked"] ?? .flag(false))
+            }
+            return CtlReport(
+                exporting: items, "rule sets", members: "tenant", "format", "text", "locked")
+        }
+    }
+}
+
+extension RulesCommand.Import {
+    func store(export bytes: [UInt8], _ client: APIClient) throws(CtlError) -> CtlReport {
+        guard revision.ifRevision == nil else {
+            throw CtlError(.usage, "--if-revision applies to a rule file, not to an export")
+        }
+        // A mistyped `tenant` must not replace the rules of the whole cluster.
+        let known = ["tenant", "format", "text", "locked", "byteCount", "revision"]
+        return try RecordImport(bytes, path: file, tenant: scope.tenant) { set in
+            guard let text = set["text"]?.text,
+                let format = set["format"]?.text.flatMap(AccessFormat.init(rawValue:)),
+                set.members?.allSatisfy({ known.contains($0.name) }) == true
+            else { throw CtlError(.usage, "is not a rule set of 'apus ctl rules export'") }
+            let body = JSONValue.fields([
+                "text": .text(try RuleFile.text(Array(text.utf8), path: "text", format: format)),
+                "format": .text(format.rawValue), "locked": unlocked ? .flag(false) : set["locked"],
+            ])
+            return (APIPath("rules"), body)
+        }.run("rule sets", client)
+    }
+}

@@ -1,0 +1,25 @@
+import ArgumentParser
+import Policy
+import Sinks
+
+extension StreamsCommand: DefinitionGroup {
+    static let collection = "streams"
+
+    static func check(_ name: String, _ definition: [UInt8]) throws(DefinitionError) {
+        _ = try StoredStream(name, in: .standard, number: 0, json: definition)
+    }
+
+    /// `apus ctl streams export`.
+    struct Export: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print the definitions as JSON.")
+
+        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let items = try api.send(.get, APIPath("streams").with(["tenant": tenant])).items(
+                "items")
+            return CtlReport(exporting: items, "streams", members: "name", "tenant", "definition")
+        }
+    }
+}

@@ -1,0 +1,25 @@
+import ArgumentParser
+import JSONCoding
+import NodeSetup
+
+extension UsersCommand {
+    /// `apus ctl users export`.
+    struct Export: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print the stored users with their password hashes, as CSV.")
+
+        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let export = PagedExport(
+                things: "users", path: APIPath("export", "users").with(["tenant": tenant]),
+                method: .post, header: options.json ? "" : "tenant,user,password_hash\n")
+            return try export.run(client) { user in
+                if options.json { return user.printable + [0x0A] }
+                let values = ["tenant", "name", "passwordHash"].map { user[$0]?.text ?? "" }
+                return Array(SpreadsheetText.row(values).utf8)
+            }
+        }
+    }
+}
