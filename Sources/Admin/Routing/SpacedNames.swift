@@ -1,7 +1,7 @@
 import JSONCoding
 import Policy
 
-/// Decides whether `client=Front+Door` in a query means `Front+Door` or `Front Door`.
+/// Decides whether `client=a+b` in a query means "a+b" or "a b".
 ///
 /// A plus is a space if only that reading names something. The decision depends neither on the
 /// cursor nor on the other conditions, so all pages of a list agree. The lookups run as the caller.

@@ -42,7 +42,7 @@ package struct StoredChange: Equatable, Sendable {
     }
 
     /// Replaces the record that has `revision`, and keeps that revision. What a node notes in a
-    /// record thus never fails an operator's condition. Before `ClusterVersion.budgets` it is a put.
+    /// record never fails an operator's condition. Before `ClusterVersion.budgets` it is a put.
     package static func annotate(_ record: some StoredRecord, revision: UInt64) -> StoredChange {
         StoredChange(
             key: record.key, value: record.value, condition: .revision(revision),

@@ -48,10 +48,7 @@ struct Session: ~Copyable {
     var lastReceived: Instant
     /// Limits that apply from CONNACK until the connection closes, even if the settings change.
     var agreed = AgreedLimits()
-    /// Identifies the last merge of overlapping subscriptions that included this session; see
-    /// `MergeTable`.
-    var mergeStamp: UInt32 = 0
-    var mergeIndex: Int32 = 0
+    var merge = MergeMark()
     /// Seconds since 1970; 0 before CONNACK.
     var connectedAtSeconds: UInt32 = 0
     /// Slots of the worker's filter table that a transient session subscribes to.

@@ -87,3 +87,9 @@ package struct MergeTable: ~Copyable {
         return all.withUnsafeBufferPointer { SubscriptionIDs($0) }
     }
 }
+
+/// The last merge of a `MergeTable` that included a session, and the session's entry in it.
+struct MergeMark: BitwiseCopyable {
+    var stamp: UInt32 = 0
+    var index: Int32 = 0
+}

@@ -184,7 +184,7 @@ extension Worker {
                     continue
                 }
                 merging.add(
-                    subscriber.session, &session.pointee.mergeStamp, &session.pointee.mergeIndex,
+                    subscriber.session, &session.pointee.merge.stamp, &session.pointee.merge.index,
                     options, subscriber.subscriptionID)
             }
         }
