@@ -92,7 +92,7 @@ struct MigrateMosquittoCommand: ParsableCommand {
         for note in migration.output.notes { print("  " + note.printable) }
         print("\nStart the node: apus serve --config \(output.printable)/apus.yaml")
         print(
-            "The key for the console and apus ctl: \(output.printable)/\(MosquittoMigration.keyFile)"
+            "Key for the console and apus ctl: \(output.printable)/\(MosquittoMigration.keyFile)"
         )
     }
 }
