@@ -109,8 +109,8 @@ def nightly_steps(seed: int) -> list[Step]:
         f"simulate-gossip SEED={seed} COUNT=100": 60, f"fuzz-all SEED={seed}": 60, "fuzz-api": 60, "sanitize": 360,
         f"cluster-test SEEDS={seed}": 60, "bad-input": 30, "clients": 30,
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
-        "cluster-soak": 30, "packaging-test": 120, "install-test": 90, "embedding": 90, "upgrade-test": 90,
-        "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
+        "cluster-soak": 30, "packaging-test": 120, "install-test SUITE=trixie": 90, "embedding": 90,
+        "upgrade-test": 90, "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
         "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
         f"rehearsal SEED={seed} ARGS=--compact": 30,
     }

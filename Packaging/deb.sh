@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a Debian package from a staged tree, for the distribution that runs this script.
+# Builds a Debian package from a staged tree, for the release that runs this script and newer ones.
 #
 #   Packaging/deb.sh STAGE_DIRECTORY OUTPUT_DIRECTORY
 #
@@ -24,6 +24,8 @@ root=$work/debian/apus
 share=$root/usr/share
 mkdir -p "$root/DEBIAN"
 cp -R "$stage" "$root/usr"
+# Each distribution has another version of RocksDB, under another package name.
+"$packaging/carry-libraries.sh" "$root/usr" only '^librocksdb\.'
 # postinst copies the configuration once. As a conffile, an upgrade would replace an unedited one,
 # and so change who may use the API.
 install -d "$root/etc/apus"
@@ -51,7 +53,7 @@ Build-Depends: libcurl4-openssl-dev (>= 7.87.0)
 Package: apus
 Architecture: any
 END
-libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/apus/usr/bin/* |
+libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/apus/usr/{bin,lib/apus}/* |
     sed -E 's/libc6 \(>= 2\.3[0-5]\)/libc6 (>= 2.36)/')
 cat >"$root/DEBIAN/control" <<END
 Package: apus

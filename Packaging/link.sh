@@ -33,7 +33,7 @@ smaller=(-Xlinker --no-export-dynamic -Xlinker --icf=safe -Xlinker -z -Xlinker p
 link() { # product, further arguments
     local product=$1 module=${1//-/_}
     shift
-    # The tarball carries libraries in lib/apus. Unlike RUNPATH, RPATH also finds their dependencies.
+    # Carried libraries are in lib/apus. Unlike RUNPATH, RPATH also finds their dependencies.
     swiftc -static-stdlib -use-ld=lld -emit-executable -module-name "$module" -o "$output/$product" \
         "@$release/$product.product/Objects.LinkFileList" \
         -Xlinker --defsym -Xlinker "main=${module}_main" -Xlinker --gc-sections \

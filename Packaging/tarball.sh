@@ -17,30 +17,7 @@ trap 'rm -rf "$work"' EXIT
 tree=$work/$name
 cp -R "$stage" "$tree"
 install -m 755 "$(dirname "$0")/install.sh" "$tree"
-
-# Prints the name and path of each library to pack. What only a system library needs is left out.
-packed_libraries() { # program or library
-    local soname path
-    for soname in $(objdump -p "$1" | awk '$1 == "NEEDED" { print $2 }'); do
-        [[ ! $soname =~ $system_libraries ]] || continue
-        path=$(ldd "$1" | awk -v soname="$soname" '$1 == soname { print $3 }')
-        echo "$soname $path"
-        packed_libraries "$path"
-    done
-}
-
-for program in "$stage"/bin/*; do
-    packed_libraries "$program"
-done | sort -u | while read -r soname path; do
-    install -D -m 644 "$path" "$tree/lib/apus/$soname"
-    if owner=$(dpkg -S "*/$(basename "$(realpath "$path")")" 2>/dev/null) &&
-        [ -f "/usr/share/doc/${owner%%:*}/copyright" ]; then
-        install -D -m 644 "/usr/share/doc/${owner%%:*}/copyright" \
-            "$tree/share/doc/apus/licenses/$soname.txt"
-    else
-        echo "warning: found no licence for $soname; add it before you distribute the tarball" >&2
-    fi
-done
+"$(dirname "$0")/carry-libraries.sh" "$tree" except "$system_libraries"
 
 newest() { # prefix of symbol versions
     objdump -p "$tree"/bin/* "$tree"/lib/apus/* | sed 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/' |

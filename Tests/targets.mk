@@ -48,8 +48,9 @@ packaging-test: dist deb ## as root: test the package, tarball, image and chart 
 	Packaging/install-deps.sh --packaging
 	Tests/System/Packaging/run.sh $(FILTER)
 
-install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker
-	Tests/System/Packaging/install-from-clone.sh
+install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker [SUITE=trixie]
+	$(if $(SUITE),Packaging/install-deps.sh --packaging)
+	$(if $(SUITE),Tests/System/Packaging/in_debian.py $(SUITE)) Tests/System/Packaging/install-from-clone.sh
 
 ##@ Further tests
 

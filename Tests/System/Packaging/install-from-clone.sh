@@ -27,4 +27,6 @@ for _ in $(seq 60); do
 done
 mosquitto_pub --unix "$work/mqtt" -t hello -q 1 -r -m installed
 mosquitto_sub --unix "$work/mqtt" -t hello -C 1 -W 30 | grep -x installed
+# This system's RocksDB may be newer than the one that wrote the data of the releases.
+"$repository/Tests/System/Compatibility/released.py" "$apus"
 echo passed

@@ -9,6 +9,14 @@ import unittest
 
 from sandbox import DIST, PATIENCE_SECONDS, Container, Network, Root, new_directory, run
 
+# Upstream versions in Ubuntu 24.04. On amd64, its libcurl4t64 and libssl3t64 provide the older names.
+UBUNTU_24_04 = {
+    "adduser": "3.137", "init-system-helpers": "1.66", "libargon2-1": "0~20190702", "libbz2-1.0": "1.0.8",
+    "libc6": "2.39", "libcrypt1": "1:4.4.36", "libcurl4": "8.5.0", "libgcc-s1": "14", "libgflags2.2": "2.2.2",
+    "libjemalloc2": "5.3.0", "liblz4-1": "1.9.4", "libsnappy1v5": "1.1.10", "libssl3": "3.0.13", "libstdc++6": "14",
+    "liburing2": "2.5", "libyaml-0-2": "0.2.5", "libzstd1": "1.5.5", "zlib1g": "1:1.3",
+}
+
 
 class PackageTest(unittest.TestCase):
     def setUp(self):
@@ -16,6 +24,12 @@ class PackageTest(unittest.TestCase):
 
     def test_lintian_reports_no_error(self):
         run("lintian", "--allow-root", "--fail-on", "error", self.package)
+
+    def test_ubuntu_has_every_dependency(self):
+        for dependency in run("dpkg-deb", "--field", self.package, "Depends").stdout.strip().split(", "):
+            name, minimum = re.fullmatch(r"(\S+)(?: \(>= (.+)\))?", dependency).groups("")
+            self.assertIn(name, UBUNTU_24_04)
+            run("dpkg", "--compare-versions", UBUNTU_24_04[name], "ge", minimum)
 
     def test_package_has_no_file_below_lib(self):
         self.assertNotIn(" ./lib/", run("dpkg-deb", "--contents", self.package).stdout)
