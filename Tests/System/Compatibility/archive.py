@@ -15,6 +15,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import content  # noqa: E402
 import format3  # noqa: E402
+import format4  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -45,6 +46,7 @@ def configure(node):
 
 def publish(node, numbers):
     format3.publish(node, numbers)
+    format4.publish(node, numbers)
     for tenant, user in content.USERS.items():
         client = Client(node, "writer", user, is_persistent=False)
         for number in numbers:
@@ -60,6 +62,7 @@ def fill(cluster):
     node = cluster.nodes[0]
     create_sessions(node)
     format3.create(node)
+    format4.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()

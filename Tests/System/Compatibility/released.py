@@ -17,6 +17,7 @@ The folders differ as follows:
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
+- From format-4 (0.6.0) on, it also has what format4.py describes.
 
 No message is in flight. expected.json is what the release itself reads from its data.
 
@@ -42,6 +43,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import content  # noqa: E402
 import format3  # noqa: E402
+import format4  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
 
@@ -94,6 +96,8 @@ def steps(cluster, release):
     yield "drained", content.drain(nodes)
     if format3.is_in(release):
         yield "sink", format3.drain(nodes[0])
+    if format4.is_in(release):
+        yield "history", format4.drain(nodes[0])
     if release == SINK_RELEASE:
         yield "sink", content.resume_copying_sink(nodes[0])
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")

@@ -1,4 +1,4 @@
-"""The exit codes and HTTP statuses of 0.5.0, on which scripts rely. Add rows to Outcomes, but never change one.
+"""The exit codes and HTTP statuses of the releases, on which scripts rely. Add rows to Outcomes; never change one.
 
 Each file there is a script that runs from top to bottom. Check new rows with APUS_BINARY naming the release.
 """
