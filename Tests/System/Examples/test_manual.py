@@ -12,7 +12,7 @@ import manual
 from manual import REPOSITORY
 
 # For the README and all pages outside Reference and Internals, counted as by `wc -w`.
-GUIDE_WORDS_MAX = 35_000
+GUIDE_WORDS_MAX = 32_000
 MANUAL_PATH = re.compile(r"\bDocs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
