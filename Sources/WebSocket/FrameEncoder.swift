@@ -1,9 +1,6 @@
 import Base
 
 /// Encodes server-to-client frames, which are always final, unmasked and uncompressed.
-///
-/// A connection reserves `headerBytesMax` bytes, appends all of a turn's packets after them, and
-/// writes the header once when it flushes. Each batch thus becomes one frame without being copied.
 package enum FrameEncoder {
     /// The maximum size of a header.
     package static let headerBytesMax = 10

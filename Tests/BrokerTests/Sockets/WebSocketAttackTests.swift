@@ -214,6 +214,22 @@ struct WebSocketAttackTests {
         node.checkThatDescriptorsReturn()
     }
 
+    @Test("each packet of a burst has a frame of its own")
+    func framePerPacket() throws {
+        let node = try ServingNode()
+        let client = open(node)
+        client.send(Self.frame(ClientPackets.connect(.v5, "burst")))
+        #expect(next(client)?.payload.first == 0x20)
+        client.send(Self.frame(ClientPackets.subscribe("a", qos: .atMostOnce)))
+        #expect(next(client)?.payload.first == 0x90)
+        let packets = (0..<400).map {
+            ClientPackets.publish("a", Array(repeating: 7, count: $0 % 100))
+        }
+        client.send(packets.flatMap { Self.frame($0) })
+        for packet in packets { try #require(next(client)?.payload == packet) }
+        client.close()
+    }
+
     @Test("a rejected MQTT packet results in one DISCONNECT and one close frame")
     func refusedPacket() throws {
         let node = try ServingNode()
@@ -224,7 +240,7 @@ struct WebSocketAttackTests {
         while let frame = next(client) {
             if frame.opcode == 2 { packets += frame.payload } else { closes += 1 }
         }
-        // CONNACK and DISCONNECT, in one frame or in two.
+        // CONNACK and DISCONNECT.
         #expect(packets.first == 0x20)
         let connack = 2 + Int(packets.dropFirst().first ?? 0)
         #expect(packets.dropFirst(connack).first == 0xE0)

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WAIT_MILLISECONDS = 5000 };
+enum { WAIT_MILLISECONDS = 5000, BURST = 8 };
 
 static char url[256], base[128];
 static const char *transport, *authority;
@@ -141,10 +141,17 @@ static bool test_message(int qos) {
 static bool test_retained(void) {
     MQTTClient receiver, sender;
     char topic[256];
-    snprintf(topic, sizeof topic, "%s/kept", base);
-    bool ok = open_client(&sender, "keeper", NULL) && publish(sender, topic, "kept", 1, true)
-        && open_client(&receiver, "late", NULL) && subscribe(receiver, topic, 1)
-        && expect(receiver, "kept", 1, true) && publish(sender, topic, "", 1, true);
+    bool ok = open_client(&sender, "keeper", NULL);
+    // Over WebSocket, this client reads a burst only if each packet has a frame of its own.
+    for (int number = 0; ok && number < BURST; number++) {
+        snprintf(topic, sizeof topic, "%s/kept/%d", base, number);
+        ok = publish(sender, topic, "kept", 1, true);
+    }
+    snprintf(topic, sizeof topic, "%s/kept/+", base);
+    ok = ok && open_client(&receiver, "late", NULL) && subscribe(receiver, topic, 1);
+    for (int number = 0; ok && number < BURST; number++) ok = expect(receiver, "kept", 1, true);
+    snprintf(topic, sizeof topic, "%s/kept/0", base);
+    ok = ok && publish(sender, topic, "", 1, true);
     if (!ok) return false;
     end(&receiver);
     end(&sender);

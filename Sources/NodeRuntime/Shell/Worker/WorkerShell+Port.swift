@@ -27,7 +27,6 @@ extension WorkerShell {
         return UnsafeMutableRawBufferPointer(rebasing: room[header...])
     }
 
-    /// On a WebSocket, the bytes of one claim become one frame.
     func commitOutput(
         _ connection: ConnectionKey, _ start: UnsafeMutableRawPointer, _ count: Int,
         sharedCount: Int
@@ -36,14 +35,7 @@ extension WorkerShell {
             withLoop { $0.commitOutput(id(connection), count) }
             return
         }
-        let header = FrameEncoder.headerCount(count + sharedCount)
-        let frame = start - FrameEncoder.headerBytesMax
-        // The ranges overlap, which copyMemory allows.
-        if header < FrameEncoder.headerBytesMax {
-            (frame + header).copyMemory(from: start, byteCount: count)
-        }
-        FrameEncoder.writeHeader(payloadCount: count + sharedCount, at: frame)
-        loop.commitOutput(id(connection), header + count)
+        commitFrames(id(connection), start, count, sharedCount: sharedCount)
     }
 
     func appendShared(_ connection: ConnectionKey, _ block: SharedBlock, _ part: Range<Int>) {

@@ -1,6 +1,7 @@
 import Base
 import Broker
 import EventLoops
+import MQTT
 import Policy
 import WebSocket
 
@@ -22,6 +23,41 @@ extension WorkerShell {
         var stage = WebSocketStage(options: upgrade)
         stage.listener = listener
         stageOfSlot[Int(slot)] = stages.insert(stage)
+    }
+
+    /// Gives each packet of a claim its own frame. MQTT does not require that, but Paho's C client
+    /// leaves further packets of a frame unread until more bytes arrive. The last packet continues
+    /// with `sharedCount` bytes that the worker appends afterwards.
+    @inline(never)
+    func commitFrames(
+        _ connection: ConnectionID, _ start: UnsafeMutableRawPointer, _ count: Int, sharedCount: Int
+    ) {
+        var rest = UnsafeRawBufferPointer(start: start, count: count)
+        var claimed: UnsafeMutableRawPointer? = start - FrameEncoder.headerBytesMax
+        while let packet = rest.baseAddress, !rest.isEmpty {
+            var size = rest.count
+            if case .frame(let whole) = FixedHeader.decode(
+                RawSpan(_unsafeBytes: rest), offset: 0, maximumPacketSize: rest.count)
+            {
+                size = whole.totalSize
+            }
+            rest = UnsafeRawBufferPointer(rebasing: rest[size...])
+            if claimed != nil, !rest.isEmpty {
+                unframed.removeAll()
+                unframed.append(rest)
+                rest = unframed.bytes
+            }
+            let payloadCount = rest.isEmpty ? size + sharedCount : size
+            let header = FrameEncoder.headerCount(payloadCount)
+            let frame =
+                claimed.take()
+                ?? loop.claimOutput(connection, atLeast: header + size).baseAddress
+                .unsafelyUnwrapped
+            // For the first packet the ranges overlap, which copyMemory allows.
+            (frame + header).copyMemory(from: packet, byteCount: size)
+            FrameEncoder.writeHeader(payloadCount: payloadCount, at: frame)
+            loop.commitOutput(connection, header + size)
+        }
     }
 
     func receiveFrames(
