@@ -10,6 +10,8 @@ package struct PeerCertificate: Equatable, Sendable {
     package let fingerprint: String
     /// The last common name of the subject; nil if there is none or it holds a null character.
     package let commonName: String?
+    /// Differs from `commonName` only if the subject has several.
+    package let firstCommonName: String?
     /// The subject's last organization and organizational unit, with the same rules as
     /// `commonName`.
     package let organization: String?
@@ -39,6 +41,7 @@ package struct PeerCertificate: Equatable, Sendable {
         fingerprint = String(hexEncoding: Digest.sha256(der))
         let subjectName = X509_get_subject_name(certificate)
         commonName = Self.field(NID_commonName, of: subjectName)
+        firstCommonName = Self.field(NID_commonName, of: subjectName, isFirst: true)
         organization = Self.field(NID_organizationName, of: subjectName)
         organizationalUnit = Self.field(NID_organizationalUnitName, of: subjectName)
         subject = Self.text(subjectName)
@@ -94,9 +97,11 @@ package struct PeerCertificate: Equatable, Sendable {
         return String(decoding: UnsafeRawBufferPointer(start: bytes, count: count), as: UTF8.self)
     }
 
-    private static func field(_ kind: Int32, of subject: OpaquePointer?) -> String? {
+    private static func field(_ kind: Int32, of subject: OpaquePointer?, isFirst: Bool = false)
+        -> String?
+    {
         var index: Int32 = -1
-        while true {
+        while index < 0 || !isFirst {
             let next = X509_NAME_get_index_by_NID(subject, kind, index)
             if next < 0 { break }
             index = next

@@ -37,6 +37,12 @@ package struct BifroMQConfiguration {
                 path: path, problem: "has no section such as mqttServiceConfig",
                 remedy: "name BifroMQ's standalone.yml")
         }
+        guard !sections.contains(where: { ["tcpPort", "tcpEnabled", "host"].contains($0.name) })
+        else {
+            throw PolicyFileError(
+                path: path, problem: "has the layout of BifroMQ 1, which cannot be converted",
+                remedy: "translate it as in Docs/Compare/FROM-BIFROMQ.md")
+        }
         options = BifroMQOptions(root)
         server =
             sections.contains { $0.name == "mqttServerConfig" }
@@ -137,6 +143,9 @@ package struct BifroMQConfiguration {
         let known: KeyValuePairs = [
             "FQN": "Apus loads no Java plugins", "Threads": "see the option loops",
             "dataPathRoot": "Apus cannot read that data; see the option dataDirectory",
+            "fsyncWAL": "see the options below fsync",
+            "EngineConfig.type": "see the "
+                + "option storage",
             "PerRange": "see cluster.voters and cluster.replicas",
             "maxConnBandwidth": "see InBoundBandWidth and OutBoundBandWidth",
             "maxContentLength": "see admin.bodyBytesMax", "apiServerConfig": "see listeners.http",

@@ -20,6 +20,11 @@ struct EMQXRule {
 
     /// `%c` and `%u` are placeholders in EMQX 4, and ordinary text in EMQX 5.
     init(_ term: ErlangTerm, _ line: TextLine, isVersion4: Bool) throws(PolicyFileError) {
+        if term.pair?.value.pair?.name == "security_profile" {
+            throw line.error(
+                "depends on EMQX's security_profile",
+                "write {allow, all}. or {deny, all}., whichever holds for your installation")
+        }
         guard case .tuple(let parts) = term, parts.count == 4 || term.pair?.value == .word("all"),
             ["allow", "deny"].contains(parts[0].word)
         else {

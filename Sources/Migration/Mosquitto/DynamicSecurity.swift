@@ -140,15 +140,25 @@ struct DynamicSecurity {
         let found =
             owner[name] ?? owner.members?.first { $0.name.lowercased() == name.lowercased() }?.value
         guard let found, found != .null else { return nil }
-        guard let value = read(found) else { throw failure("has an invalid \"\(name)\"") }
+        guard let value = read(found) else {
+            throw failure(subject(owner) + "has an invalid \"\(name)\"")
+        }
         return value
     }
 
     private func required<Value>(_ owner: JSONValue, _ name: String, _ read: (JSONValue) -> Value?)
         throws -> Value
     {
-        guard let value = try field(owner, name, read) else { throw failure("lacks a \"\(name)\"") }
+        guard let value = try field(owner, name, read) else {
+            throw failure(subject(owner) + "lacks  \"\(name)\"")
+        }
         return value
+    }
+
+    /// Names the user, group, role or entry that an error is about.
+    private func subject(_ owner: JSONValue) -> String {
+        let names = ["username", "groupname", "rolename", "topic"].compactMap { owner[$0]?.text }
+        return names.first.map { $0.excerpt + " " } ?? ""
     }
 
     private func failure(_ problem: String) -> PolicyFileError {

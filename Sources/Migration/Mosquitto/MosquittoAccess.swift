@@ -97,6 +97,9 @@ struct MosquittoAccess {
             ("password", passwordSource != nil), ("anonymous", allowsAnonymous),
         ]
         output.set("tenancy.fromUsername", false)
+        if listeners.contains(where: \.usesIdentity) {
+            output.set("authentication.certificateUser", "firstCommonName")
+        }
         output.set("authentication.order", list: methods.filter(\.1).map(\.0))
         if allowsAnonymous, listeners.contains(where: { $0.header != nil }) {
             output.set("authentication.anonymous", "everywhere")
@@ -116,6 +119,7 @@ struct MosquittoAccess {
                 dynamic = translated
             } else {
                 rules = try MosquittoAccessDecoder.decode(bytes, path: path)
+                try Self.checkSpaces(bytes, path: path)
                 output.add("acl", bytes, option: "authorisation.file")
                 output.set("authorisation.format", "mosquitto")
             }
@@ -125,6 +129,15 @@ struct MosquittoAccess {
         if source.isDynamic { bytes = dynamic?.passwords ?? [] }
         userCount = try PasswordTable(bytes, path: path).entries.count
         output.add("passwd", bytes, option: "authentication.passwordFile")
+    }
+
+    /// mosquitto refuses a keyword that ends at another kind of space. The editor that wrote it has
+    /// probably changed the spaces in names and topics too.
+    private static func checkSpaces(_ bytes: [UInt8], path: String) throws {
+        for line in try TextFile.entries(bytes, path: path)
+        where line.text.unicodeScalars.first(where: \.isSpace)?.isASCII == false {
+            throw line.error("has a no-break or other special space", "write ordinary spaces")
+        }
     }
 
     private func noteDifferences(of listener: MosquittoListener, to output: inout MigratedFiles)

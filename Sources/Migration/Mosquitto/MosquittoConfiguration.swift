@@ -1,4 +1,5 @@
 import Base
+import NodeSetup
 import Policy
 
 /// A mosquitto.conf and the files of its `include_dir`, sorted by what their options apply to.
@@ -25,7 +26,9 @@ struct MosquittoConfiguration {
     private mutating func read(_ path: String, including files: MosquittoFiles?) throws {
         var listener = defaultListener
         var bridge: MosquittoSection?
-        for line in try TextFile.entries(SecretFile.utf8(FileBytes.read(path)), path: path) {
+        let bytes = try FileBytes.read(path)
+        try ForeignFile.refuse(bytes, path: path, except: .mosquittoConfiguration)
+        for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
             let option = try MosquittoOption(line)
             count += 1
             guard count <= Self.optionsMax else {

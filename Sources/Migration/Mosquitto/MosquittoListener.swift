@@ -110,6 +110,10 @@ struct MosquittoListener {
         func paths(_ name: String) throws -> [String] {
             try section[name].map { [try files.read($0).path] } ?? []
         }
+        for (given, other) in [("certfile", "keyfile"), ("keyfile", "certfile")] {
+            guard section[other] == nil, let line = section[given]?.line else { continue }
+            throw line.error("\(given) comes without \(other)", "add it to the listener")
+        }
         output.set(prefix + "certificates", list: try paths("certfile"))
         output.set(prefix + "keys", list: try paths("keyfile"))
         for (old, new) in [("ciphers", "ciphers"), ("ciphers_tls1.3", "cipherSuites")] {

@@ -99,6 +99,12 @@ package struct MosquittoMigration {
         }
         let database = try MosquittoDatabase(
             FileBytes.read(path, limit: MosquittoDatabase.bytesMax), path: path, now: data.time)
+        guard !database.lacksEnd else {
+            throw PolicyFileError(
+                path: path,
+                problem: "seems incomplete: it has messages without their sessions or topics",
+                remedy: "copy it again; if it is whole, start and stop mosquitto without clients")
+        }
         let isRunning = pidFile.map { FileBytes.exists(files.locate($0.value)) } ?? false
         if isRunning || !database.wasSavedAtShutdown {
             output.note(

@@ -6,6 +6,7 @@ final class MosquittoSection {
     private static let remedies = [
         "log_dest": "Apus logs to standard error", "log_type": "see log.level",
         "memory_limit": "see limits.memory", "max_topic_alias": "see MaxTopicAlias",
+        "allow_zero_length_clientid": "a client without an ID gets a random one after its login",
         "global_max_clients": "see TotalPersistentSessions",
         "websockets_headers_size": "see the listener's headerBytes",
     ]

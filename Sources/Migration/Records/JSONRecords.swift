@@ -83,14 +83,16 @@ package struct JSONRecords {
 
 extension JSONValue {
     /// The names and values of an object, as a header and a row of CSV would have them.
-    func cells(_ line: TextLine) throws(PolicyFileError) -> [(name: String, text: String)] {
+    func cells(_ line: TextLine, keepsNull: Bool = true) throws(PolicyFileError) -> [(
+        name: String, text: String
+    )] {
         var cells: [(name: String, text: String)] = []
         for member in members ?? [] {
             switch member.value {
             case .text(let text): cells.append((member.name, text))
             case .integer(let number): cells.append((member.name, "\(number)"))
             case .flag(let flag): cells.append((member.name, "\(flag)"))
-            case .null: cells.append((member.name, ""))
+            case .null: if keepsNull { cells.append((member.name, "")) }
             case .decimal, .list, .object:
                 throw line.error(
                     "\(member.name.excerpt) is not a string or a whole number",

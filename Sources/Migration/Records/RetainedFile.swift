@@ -25,7 +25,9 @@ package struct RetainedFile {
             if let member = members.first(where: { !Self.isValid($0) }) {
                 throw line.error(
                     "the member \(member.name.excerpt) is unknown or has an invalid value",
-                    "write it as 'apus ctl retained export' does")
+                    member.name == "expiresAt"
+                        ? "write milliseconds since 1970"
+                        : "write it as 'apus ctl retained export' does")
             }
             let payloads = ["payload", "payloadBase64"].compactMap { json[$0]?.text }
             guard let topic = json["topic"]?.text?.nonEmpty, payloads.count == 1, payloads != [""]
@@ -45,6 +47,12 @@ package struct RetainedFile {
                 members.removeAll { $0.name == "expiresAt" }
                 members.append(
                     JSONMember("messageExpiryInterval", .integer(min(seconds, Int(UInt32.max)))))
+            }
+            // Escapes can make text six times as long, and too long for a request.
+            if let text = json["payload"]?.text {
+                members.removeAll { $0.name == "payload" }
+                members.append(
+                    JSONMember("payloadBase64", .text(Data(text.utf8).base64EncodedString())))
             }
             messages.append(.object(members))
         }

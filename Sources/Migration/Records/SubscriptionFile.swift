@@ -43,7 +43,7 @@ package struct SubscriptionFile {
     private static func entries(_ text: [UInt8], path: String) throws(PolicyFileError) -> [Entry] {
         if JSONRecords.recognizes(text) || text.allSatisfy({ $0 <= 0x20 }) {
             return try JSONRecords.read(text, path: path).map { record throws(PolicyFileError) in
-                (record.line, try record.json.cells(record.line))
+                (record.line, try record.json.cells(record.line, keepsNull: false))
             }
         }
         let lines = TextFile.rawLines(text)

@@ -161,6 +161,9 @@ extension Policy.PeerCertificate {
     init(_ certificate: EventLoops.PeerCertificate) {
         self.init()
         commonName = certificate.commonName ?? ""
+        if certificate.firstCommonName != certificate.commonName {
+            firstCommonName = certificate.firstCommonName ?? ""
+        }
         organization = certificate.organization ?? ""
         organizationalUnit = certificate.organizationalUnit ?? ""
         alternativeNames = certificate.alternativeNames

@@ -12,7 +12,7 @@ struct MigrateEMQXCommand: FileConversion {
     var ignoreEq = false
 
     func convert(_ bytes: [UInt8]) throws -> (text: String, warnings: [String]) {
-        let rules = try EMQXRules(bytes, path: file, ignoresEq: ignoreEq)
+        let rules = try EMQXRuleFile(bytes, path: file, ignoresEq: ignoreEq)
         return (rules.text, rules.warnings.messages)
     }
 }

@@ -11,6 +11,7 @@ import struct
 import time
 import unittest
 
+import certificates
 import destinations
 import harness
 from mqtt_client import PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, prefixed
@@ -234,17 +235,17 @@ class DataTests(MigrationTest):
         for content, text in [
                 (b"", "is empty"), (b"SQLite format 3\0", "is not a mosquitto database"), (good[:-3], "cut short"),
                 (good + bytes(512), "unknown kind"), (good.replace(b"topic", b"to#ic"), "a topic is invalid"),
-                (good[:19] + struct.pack("!I", 4) + good[23:], "has format 4")]:
+                (good[:19] + struct.pack("!I", 4) + good[23:], "has format 4"), (good[:-16], "seems incomplete")]:
             path.write_bytes(content)
             self.assert_refused(text)
-        path.write_bytes(good[:39] + b"\0" + good[40:-16])
-        self.assertRegex(self.run_command().stdout, "(?s)is running or has crashed.*the file is incomplete")
+        path.write_bytes(good[:39] + b"\0" + good[40:])
+        self.assertIn("is running or has crashed", self.run_command().stdout)
         self.assertIn("is not empty", self.run_command().stderr)
 
 
 class AccessTests(MigrationTest):
     def test_no_listener_admits_more_than_before(self):
-        server, device = self.cluster.certificate(), self.cluster.certificate("device")
+        server, device = self.cluster.certificate(), certificates.issue(self.cluster, "device", "/CN=device/CN=app")
         local, other, mounted, mutual, both, web = (self.closing(destinations.Port()) for _ in range(6))
         tls = f"certfile {server.chain}\nkeyfile {server.key}\ncafile {device.chain}\nrequire_certificate true"
         self.write("passwd", passwords("app")), self.write("other", passwords("guest"))
@@ -268,11 +269,13 @@ class AccessTests(MigrationTest):
 
     def test_what_may_restrict_access_is_never_skipped(self):
         self.write("acl", "pattern %c/#\n")
+        self.write("pasted", "user\u00a0jo\u00a0ann\n")
         for lines, text in {
+                "acl_file pasted": "pasted:1: has a no-break",
                 "plugin /lib/go-auth.so": "conf:5: plugin may restrict access", "clientid_prefixes a": "may restrict",
                 "acl-file acl": "did you mean 'acl_file'?", "acl_file absent": "--root", "psk_hint a": "no other",
                 "allow_anonymous no": "invalid value", "acl_file acl\nuse_username_as_clientid true": "replace %c",
-                "certfile acl\nkeyfile acl": "Apus refuses"}.items():
+                "certfile acl\nkeyfile acl": "Apus refuses", "certfile acl": "conf:5: certfile comes without"}.items():
             self.configure(lines)
             self.assert_refused(text, "--no-database")
 

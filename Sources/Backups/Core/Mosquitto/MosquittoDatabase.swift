@@ -96,6 +96,16 @@ package struct MosquittoDatabase {
         } while !file.rest.isEmpty
     }
 
+    /// Whether the file seems to be cut between two chunks. Messages come first and retained topics
+    /// last, so a cut leaves messages to which nothing refers. Clean sessions can leave some too.
+    package var lacksEnd: Bool {
+        let loose = messages.filter { $0.references == 0 && !$0.topic.starts(with: "$SYS".utf8) }
+        if loose.isEmpty { return false }
+        let topics = Set(retained.lazy.map { messages[$0].topic })
+        return clients.isEmpty && topics.isEmpty
+            || loose.contains { $0.asksToRetain && $0.hasPayload && !topics.contains($0.topic) }
+    }
+
     private mutating func readState(_ chunk: inout MosquittoChunk) throws(PolicyFileError) {
         try chunk.take(8)
         wasSavedAtShutdown = try chunk.number(UInt8.self) != 0

@@ -12,6 +12,8 @@ package struct MosquittoMessage {
     /// A `MessageRecord` of the default tenant.
     package let record: [UInt8]
     package let hasPayload: Bool
+    /// Whether its publisher set RETAIN.
+    package let asksToRetain: Bool
     /// The number of queues and topics that refer to it.
     package internal(set) var references = 0
 
@@ -52,6 +54,7 @@ package struct MosquittoMessage {
                 }
             }
         }
+        asksToRetain = retain
         record = head.array + properties + payload
         (self.topic, self.clientID, hasPayload) = (topic, clientID, !payload.isEmpty)
     }

@@ -17,7 +17,7 @@ enum ProxyCertificateRules {
         if configuration.tenancy.fromCertificate != .none, listener.tenant.isEmpty {
             return limit + "remove tenancy.fromCertificate, or set the listener's tenant"
         }
-        if configuration.authentication.certificateUser != .commonName {
+        if configuration.authentication.certificateUser == .alternativeName {
             return limit + "remove authentication.certificateUser, or let Apus terminate TLS"
         }
         return nil

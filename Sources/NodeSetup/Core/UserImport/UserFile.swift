@@ -218,7 +218,10 @@ package struct UserFile: Sendable {
         let text = columns.value(.tenant, in: row)
         guard let named = text.isEmpty ? tenant : TenantName(text) else {
             throw row.line.error(
-                "has no valid tenant name", "use 1 to 64 letters, digits, '-', '_' and '.'")
+                "has no valid tenant name",
+                text.isEmpty
+                    ? "fill it in, or give --tenant"
+                    : "use 1 to 64 letters, digits, '-', '_' and '.'")
         }
         guard named == tenant ?? named else {
             throw row.line.error("names another tenant than --tenant", "omit --tenant")

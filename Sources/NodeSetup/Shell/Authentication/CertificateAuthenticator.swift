@@ -17,6 +17,7 @@ package struct CertificateAuthenticator: Authenticator {
         let user: String? =
             switch field {
             case .commonName: certificate.commonName
+            case .firstCommonName: certificate.firstCommonName ?? certificate.commonName
             case .alternativeName: certificate.alternativeNames.first
             }
         guard let user, !user.isEmpty else { return Self.refused("has no \(field.rawValue)") }

@@ -48,6 +48,8 @@ extension IPAddress {
 /// The fields of a client certificate that TLS has already verified.
 public struct PeerCertificate: Equatable, Sendable {
     public var commonName = ""
+    /// Nil unless the subject has several common names, of which `commonName` is the last.
+    package var firstCommonName: String?
     public var organization = ""
     public var organizationalUnit = ""
     /// The DNS names, email addresses and URIs of the subject alternative name, in order.

@@ -170,4 +170,6 @@ package struct TenantRule: Equatable, Sendable {
 package enum CertificateUserField: String, CaseIterable, Sendable {
     case commonName
     case alternativeName
+    /// As in mosquitto. `commonName` takes the last of several.
+    case firstCommonName
 }

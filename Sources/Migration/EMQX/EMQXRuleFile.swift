@@ -3,7 +3,7 @@ import Policy
 
 /// Converts EMQX's acl.conf to a rule file. No client can publish or read more than before: what
 /// has no equivalent becomes stricter with a warning, or is an error.
-package struct EMQXRules {
+package struct EMQXRuleFile {
     /// The filters that match every topic.
     private static let everything = ["#", "+/#"]
 
@@ -58,7 +58,9 @@ package struct EMQXRules {
     private mutating func add(_ rule: EMQXRule) throws(PolicyFileError) {
         let published = rule.publishes ? rule.topics.filter { !$0.isLiteral }.map(\.filter) : []
         var subscribed: [String] = []
-        for topic in rule.topics where rule.subscribes { subscribed += try subscriptions(topic, rule) }
+        for topic in rule.topics where rule.subscribes {
+            subscribed += try subscriptions(topic, rule)
+        }
         let parts =
             published == subscribed
             ? [("publish,subscribe", published)]
@@ -82,7 +84,9 @@ package struct EMQXRules {
     }
 
     /// The filters that stand for a topic in a rule about subscriptions.
-    private mutating func subscriptions(_ topic: EMQXRule.Topic, _ rule: EMQXRule) throws(PolicyFileError) -> [String] {
+    private mutating func subscriptions(_ topic: EMQXRule.Topic, _ rule: EMQXRule)
+        throws(PolicyFileError) -> [String]
+    {
         let (filter, isEverything) = (topic.filter, Self.everything.contains(topic.filter))
         if isEverything, topic.isLiteral, !rule.isAllowing {
             denialOfEverything = rule.line
@@ -96,7 +100,8 @@ package struct EMQXRules {
         if topic.isLiteral {
             warnings.add(
                 rule.line.error(
-                    "Apus has no eq, so \(filter.excerpt) applies to all topics that it matches", "check the result"))
+                    "Apus has no eq, so \(filter.excerpt) applies to all topics that it matches",
+                    "check the result"))
         }
         if rule.isAllowing { return [filter] }
         // In EMQX's rules, a leading wildcard also matches a level that begins with `$`.
