@@ -143,7 +143,8 @@ extension Problem {
                 .conflict, code,
                 "a single node with storage: memory cannot pause its balancer; turn it off with "
                     + "cluster.balancer.enabled")
-        case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
+        case .tooLarge:
+            self.init(.contentTooLarge, code, "the message is too large; see MaxUserPayloadBytes")
         }
     }
 

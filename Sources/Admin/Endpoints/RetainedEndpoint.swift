@@ -70,7 +70,7 @@ private struct RetainedSummary: Encodable {
     let qos: UInt8
     let byteCount, payloadBytes: Int
     let publishedAt, expiresAt: UInt64?
-    let payload, payloadBase64: String?
+    var payload, payloadBase64: String?
     let truncated: Bool?
 
     init(_ item: RetainedPreview, hasPayload: Bool) {

@@ -12,8 +12,10 @@ extension Router where Context == AdminContext {
         let patterns = routes.map(\.pattern)
         let paths = Set(patterns.flatMap { path in (0...path.count).map { Array(path[..<$0]) } })
         for path in paths {
-            let matching = zip(routes, patterns).filter { _, pattern in
-                pattern.count == path.count
+            let matching = zip(routes, patterns).filter { route, pattern in
+                // The broker chooses an `{id}`, so it is never the name of an action.
+                if route.path.hasSuffix("/{id}"), case .some(.some) = path.last { return false }
+                return pattern.count == path.count
                     && zip(pattern, path).allSatisfy { $0 == nil || $0 == $1 }
             }
             guard !matching.isEmpty else { continue }

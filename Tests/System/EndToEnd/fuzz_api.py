@@ -25,6 +25,11 @@ expected-statuses = [400, 404, 405, 412, 413, 414, 415, 422]
 [[operations]]
 include-operation-id-regex = "{membership}"
 parameters = {{ "path.node" = 4711 }}
+
+# 504 is the regular result of a request to which no device replies.
+[[operations]]
+include-operation-id = "request"
+checks.not_a_server_error.expected-statuses = ["2xx", "4xx", 504]
 """
 
 

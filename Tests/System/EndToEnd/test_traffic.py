@@ -99,7 +99,8 @@ class TenantTests(harness.ClusterTest):
             sender.publish(topic, "x", retain=True)
         self.assertEqual([reader.receive().topic for _ in range(2)], ["a/1", "a/2"])
         quotas = [{"name": "TotalConnections", "used": 2, "limit": 5}, {"name": "TotalRetainTopics", "used": 3},
-                  {"name": "TotalPersistentSessions", "used": 1}]
+                  {"name": "TotalPersistentSessions", "used": 1}, {"name": "TotalStreamBytes", "used": 1 << 20}]
+        self.node.api("PUT", "/streams/s?tenant=used", {"topics": ["unused"], "keep": {"bytes": "1MiB"}})
         wait_until(lambda: all(one in self.get("/tenants/used/usage")["quotas"] for one in quotas))
         usage = self.get("/tenants/used/usage")
         totals = usage["totals"]
@@ -119,3 +120,11 @@ class TenantTests(harness.ClusterTest):
                     and "\nbusy " in self.node.ctl("tenants", "top", "--limit", 1).stdout)
         wait_until(is_shown, "the tenant has rates")
         self.assertEqual({one["rates"]["bytesIn"] for one in self.get("/tenants/bus/history")["samples"]}, {0})
+
+    def test_a_tenant_with_short_connections_is_ranked(self):
+        def is_shown():
+            with self.node.connect(user="brief/sender") as client:
+                client.publish("a")
+            rows = self.get("/tenants?rates=true")["items"]
+            return any(one["name"] == "brief" and one["rates"]["messagesIn"] and not one["connections"] for one in rows)
+        wait_until(is_shown, "the tenant has rates")

@@ -105,6 +105,8 @@ class PrometheusTests(harness.ClusterTest):
         self.node.api("PUT", "/sinks/any", {"topics": ["in"], "republish": {"topic": "out"}})
         self.addCleanup(self.node.api, "DELETE", "/sinks/any")
         harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
+        self.node.api("PUT", "/streams/any", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
+        harness.wait_until(lambda: "apus_stream_partitions" in self.node.request("GET", "/metrics").text)
         page = self.node.request("GET", "/metrics").text
         for name in set(re.findall(r"\bapus_\w+", ALERTS.read_text())):
             self.assertIn(f"# TYPE {name.removesuffix('_bucket').removesuffix('_sum')} ", page)

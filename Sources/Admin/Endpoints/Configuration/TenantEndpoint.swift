@@ -86,9 +86,6 @@ enum TenantEndpoint {
         let stored = try request.storedConfiguration()
         let table = request.configurationStore.tenants.snapshot
         let active = try await ActiveTenants(from: start, limit: limit + 1, request.client)
-        let names = stored.tenantsWithRecords(from: start, limit: limit + 1)
-            .union(table.names.drop { $0.text < start }.prefix(limit + 1))
-            .union(active.usage.keys).sorted()
         var (responses, samples) = (active.responses, [JournalEntry]?.none)
         if try request.flag("rates") == true {
             let recent = try await request.client.askEveryNode(
@@ -96,6 +93,11 @@ enum TenantEndpoint {
             responses.addMissingNodes(of: recent)
             samples = recent.newestEntries
         }
+        // Short connections cause traffic, although none may be open at this moment.
+        let busy = (samples ?? []).flatMap(\.texts).filter { $0 >= start }
+        let names = stored.tenantsWithRecords(from: start, limit: limit + 1)
+            .union(table.names.drop { $0.text < start }.prefix(limit + 1))
+            .union(active.usage.keys).union(busy.compactMap { TenantName($0) }).sorted()
         let views = names.prefix(limit).map { name in
             var view = View(name, stored)
             view.addSource(name, table)

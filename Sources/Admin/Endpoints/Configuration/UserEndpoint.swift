@@ -238,7 +238,7 @@ enum UserEndpoint {
         if !store.admitsUsers {
             let problem =
                 request.inspector.isAnonymousOnly
-                ? "stored users cannot log in where anonymous clients cannot"
+                ? "stored users cannot log in from addresses that may not connect anonymously"
                 : "stored users cannot log in at this node"
             warnings.append(
                 problem + "; add 'store' to authentication.order on every node and reload")

@@ -95,12 +95,15 @@ struct SinkEndpoint {
     }
 
     private func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+        try request.allowQuery("pause")
         try request.requireJSON()
+        let pauses = try request.flag("pause") == true
         let (definition, condition) = (try parse(request.body, request), try request.condition())
         request.audit.note(definition.record(number: 0).tenant)
         request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
-        let (status, isNew) = try await run(request) { try $0.put(definition, if: condition) }
+        let (status, isNew) = try await run(request) {
+            try $0.put(definition, pauses: pauses, if: condition)
+        }
         return .versioned(
             status.json(for: request), status.revision, status: isNew ? .created : .ok)
     }

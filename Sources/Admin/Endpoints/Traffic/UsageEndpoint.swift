@@ -29,12 +29,17 @@ enum UsageEndpoint {
             "TotalStoredRecordBytes",
             used: UInt64(try request.storedConfiguration().memoryBytes(of: name)),
             limit: UInt64(settings.totalStoredRecordBytes))
+        let streams = try request.storedConfiguration().streams(in: .only(name)).map(\.record)
+        let reserved = quota(
+            "TotalStreamBytes",
+            used: streams.reduce(0) { $0 + UInt64($1.isDeleted ? 0 : $1.bytes) },
+            limit: UInt64(settings.totalStreamBytes))
         return responses.response([
             "tenant": .text(name.text),
             "connections": .number(nodes.values.reduce(0) { $0 &+ $1.connections }),
             "totals": total.traffic.json.adding(["dropped": .number(total.dropCount)]),
             "rates": TenantSample(of: name, in: samples.newestEntries).ratesJSON,
-            "quotas": .list(fullest(nodes.values.flatMap(\.quotas)) + [records]),
+            "quotas": .list(fullest(nodes.values.flatMap(\.quotas)) + [records, reserved]),
         ])
     }
 

@@ -23,7 +23,15 @@ enum RetainedTransfer {
         let found = try await client.map(page) { item throws(Problem) in
             try await find(item.topic, list.tenant, client)
         }
-        let items = found.compactMap { $0 }.map { RetainedDetail($0, expiresAt: $1) }
+        var items: [RetainedDetail] = []
+        for case (let message, let expiresAt)? in found {
+            var item = RetainedDetail(message, expiresAt: expiresAt)
+            // In JSON, a control character takes six bytes.
+            if message.payload.count(where: { $0 < 0x20 }) > message.payload.count / 4 {
+                (item.payload, item.payloadBase64) = (nil, message.payload.base64)
+            }
+            items.append(item)
+        }
         return .json(Page(items, cursor: PageCursor(next: cursor)))
     }
 

@@ -37,6 +37,7 @@ enum SubscriptionTransfer {
             guard user.count <= StoredLimits.nameBytesMax else {
                 throw .member("user", "at most \(StoredLimits.nameBytesMax) bytes")
             }
+            guard !item.subscription.filter.isEmpty else { throw .missing("filter") }
             expirySeconds = UInt32(
                 try item.sessionExpiryInterval.checked("sessionExpiryInterval", 1...0xFFFF_FFFF)
                     ?? 0)
