@@ -100,7 +100,8 @@ struct APIClient {
                 "unexpected response from \(address) (HTTP \(status)); is this an Apus node?" + hint
             )
         }
-        return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))", status: status)
+        let hint = code == "pathUnknown" ? "; the node may run an earlier release" : ""
+        return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))" + hint, status: status)
     }
 
     private func failure(_ cause: HTTPFailure, of method: HTTPExchange.Method) -> CtlError {

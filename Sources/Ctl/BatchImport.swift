@@ -7,6 +7,7 @@ struct BatchImport {
     static let separateItemsMax = 120
     /// Only a batch of one entry is larger.
     private static let batchBytesMax = 1 << 20
+    private static let progressInterval = Duration.seconds(10)
 
     /// The route's last segment and the body's member.
     let kind: String
@@ -36,6 +37,7 @@ struct BatchImport {
             "tenant": tenant, "keepExisting": keepsExisting ? "true" : nil,
         ])
         var start = 0
+        var reportedAt = ContinuousClock.now
         while start < entries.count {
             let batch = batch(at: start)
             let response: JSONValue
@@ -46,6 +48,10 @@ struct BatchImport {
             }
             totals.add(response)
             start += batch.count
+            if reportedAt + Self.progressInterval < .now {
+                reportedAt = .now
+                Terminal.printError("\(start) of \(entries.count) \(noun ?? kind) are imported")
+            }
         }
         return totals.report(noun ?? kind, notes: notes)
     }

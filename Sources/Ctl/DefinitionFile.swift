@@ -111,10 +111,8 @@ struct DefinitionFile {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
                 let before = try api.current(path)
-                var stored = try api.send(.put, path, body: entry.json)
-                if entry.isPaused {
-                    stored = try api.send(.post, APIPath("\(entry.role)s", entry.name, "pause"))
-                }
+                let stored = try api.send(
+                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: entry.json)
                 items.append(stored)
                 if !stored.agrees(with: before, in: "revision") { isUnchanged = false }
             } catch {
@@ -122,7 +120,9 @@ struct DefinitionFile {
                 let text = "\(entry.role) \(entry.name): \(error.text)."
                 throw CtlError(error.kind, ([text] + lines).joined(separator: " "))
             }
-            lines.append("The \(entry.role) \(entry.name) is stored.")
+            lines.append(
+                "The \(entry.role) \(entry.name) is stored"
+                    + (entry.isPaused ? ", and paused." : "."))
         }
         return CtlReport(
             json: ["items": .list(items)], text: lines.joined(separator: "\n"),

@@ -128,6 +128,7 @@ struct TenantsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let text = try readText(file)
+            try CtlError.reading { try ForeignFile.refuse(text, path: file) }
             let root = try CtlError.reading { try ConfigurationFile.parse(text, path: file) }
             guard let section = Self.entries(root).first(where: { $0.name == "tenants" }) else {
                 return CtlReport(

@@ -23,8 +23,10 @@ final class RemoteSubscriber {
                     return socket
                 }
             }
+            let need = login.tls == nil ? "TLS" : "a client certificate (--from-cert-file)"
             throw ConnectorFailure(
-                .temporary, "\(login.address) accepts neither MQTT 5 nor 3.1.1; does it need TLS?")
+                .temporary,
+                "\(login.address) accepts neither MQTT 5 nor 3.1.1; does it need \(need)?")
         }
         self.login = login
         self.deadline = deadline

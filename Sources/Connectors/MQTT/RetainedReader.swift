@@ -16,6 +16,7 @@ package struct RetainedReader {
     /// Below the queue limits that brokers have by default.
     private static let topicsPerRound = 100
     private static let countTopic = Array("$SYS/broker/retained messages/count".utf8)
+    private static let uptimeTopic = Array("$SYS/broker/uptime".utf8)
     private static let versionTopic = Array("$SYS/broker/version".utf8)
 
     private let login: RemoteLogin
@@ -94,29 +95,40 @@ package struct RetainedReader {
     /// updates that number at intervals, so this waits for up to `patience` while it differs.
     package func reportedCount(patience: Duration) -> Int? {
         let end = Deadline.now + patience
-        var (count, values) = (Int?.none, [[UInt8]: String]())
+        var count: Int?
+        var earlier: [[UInt8]: String] = [:]
+        var isMosquitto = false
         repeat {
-            do throws(ConnectorFailure) {
-                let subscriber = try RemoteSubscriber(login)
-                try subscriber.subscribe(Array("$SYS/#".utf8), .atMostOnce)
-                while Deadline.now < end + login.timeout,
-                    let batch = try subscriber.retained(within: quiet)
-                {
-                    for message in batch {
-                        values[message.topic] = String(
-                            decoding: message.payload.prefix(20), as: UTF8.self)
-                    }
-                }
-            } catch {
-                return count
+            guard let values = try? statistics(until: end + login.timeout) else { break }
+            defer { earlier = values }
+            if values[Self.versionTopic]?.hasPrefix("mosquitto") == true { isMosquitto = true }
+            let reported = values[Self.countTopic].flatMap { UInt32($0) }.map(Int.init)
+            guard isMosquitto else {
+                count = reported
+                if count == nil { break }
+                continue
             }
-            // mosquitto also counts its own topics.
-            let isMosquitto = values[Self.versionTopic]?.hasPrefix("mosquitto") == true
-            count = values[Self.countTopic].flatMap { UInt32($0) }.map {
-                max(Int($0) - (isMosquitto ? values.count : 0), 0)
+            // mosquitto also counts its own topics, which expire and return. Their number is
+            // known only if they were the same before and after an update of the statistics.
+            if let reported, Set(values.keys) == Set(earlier.keys),
+                values[Self.uptimeTopic] != earlier[Self.uptimeTopic]
+            {
+                return max(reported - values.count, 0)
             }
-            if count == nil, !isMosquitto { break }
         } while count != messages.count && Deadline.now < end
         return count
+    }
+
+    /// The retained topics below `$SYS`, with the starts of their payloads.
+    private func statistics(until end: Instant) throws(ConnectorFailure) -> [[UInt8]: String] {
+        let subscriber = try RemoteSubscriber(login)
+        try subscriber.subscribe(Array("$SYS/#".utf8), .atMostOnce)
+        var values: [[UInt8]: String] = [:]
+        while Deadline.now < end, let batch = try subscriber.retained(within: quiet) {
+            for message in batch {
+                values[message.topic] = String(decoding: message.payload.prefix(20), as: UTF8.self)
+            }
+        }
+        return values
     }
 }

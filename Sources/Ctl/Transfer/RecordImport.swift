@@ -12,14 +12,20 @@ struct RecordImport {
     init(_ bytes: [UInt8], path: String, tenant: String?, request: (JSONValue) throws -> Put)
         throws(CtlError)
     {
+        var lineNumbers: [String: Int] = [:]
         for (line, json) in try CtlError.reading({ try JSONRecords.read(bytes, path: path) }) {
             do {
                 let named = json["tenant"] == .null ? nil : json["tenant"].map { $0.text ?? "" }
                 if let named, TenantName(named) == nil || named != tenant ?? named {
-                    throw CtlError(.usage, "the tenant is invalid, or is not that of --tenant")
+                    throw CtlError(
+                        .usage, "the tenant is invalid, or is not that of --tenant or the key")
                 }
                 let put = try request(json)
-                puts.append((line, (put.path.with(["tenant": named ?? tenant]), put.body)))
+                let path = put.path.with(["tenant": named ?? tenant])
+                if let first = lineNumbers.updateValue(line.number, forKey: path.text) {
+                    throw CtlError(.usage, "would replace what line \(first) stores; remove one")
+                }
+                puts.append((line, (path, put.body)))
             } catch {
                 throw CtlError(
                     .usage,

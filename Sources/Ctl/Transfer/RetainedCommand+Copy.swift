@@ -24,7 +24,7 @@ extension RetainedCommand {
         @Option(help: "The silence after which the broker has sent everything.") var quiet =
             Seconds(2)
         @Option(help: "How long to wait for the count in $SYS to agree.") var countTimeout =
-            Seconds(25)
+            Seconds(90)
         @OptionGroup var destination: Destination
         @OptionGroup var options: CtlOptions
 
@@ -72,9 +72,16 @@ extension RetainedCommand {
                 return CtlError(
                     .outcomeUnknown,
                     "cannot verify that these \(count) messages are all, because the other broker "
-                        + "reports no count for them; look it up there, and give it with --expect")
+                        + "reports no current count; look it up there, and give it with --expect")
             }
             guard count != expected else { return nil }
+            if expect == nil, count > expected {
+                return CtlError(
+                    .outcomeUnknown,
+                    "cannot verify that these \(count) messages are all, because the other "
+                        + "broker's count of \(expected) is out of date; raise --count-timeout"
+                )
+            }
             let source = expect == nil ? "it counts" : "--expect is"
             return CtlError(
                 .refused,

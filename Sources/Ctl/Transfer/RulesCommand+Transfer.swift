@@ -34,7 +34,12 @@ extension RulesCommand.Import {
         }
         // A mistyped `tenant` must not replace the rules of the whole cluster.
         let known = ["tenant", "format", "text", "locked", "byteCount", "revision"]
-        return try RecordImport(bytes, path: file, tenant: scope.tenant) { set in
+        // With a tenant's key, the cluster's rules would replace those of that tenant.
+        let own = try client.send(.get, "whoami")["tenant"]?.text
+        return try RecordImport(bytes, path: file, tenant: scope.tenant ?? own) { set in
+            if own != nil, scope.tenant == nil, set["tenant"]?.text == nil {
+                throw CtlError(.usage, "holds the cluster's rules; use a key without a tenant")
+            }
             guard let text = set["text"]?.text,
                 let format = set["format"]?.text.flatMap(AccessFormat.init(rawValue:)),
                 set.members?.allSatisfy({ known.contains($0.name) }) == true

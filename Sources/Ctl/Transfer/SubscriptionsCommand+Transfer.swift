@@ -1,14 +1,28 @@
 import ArgumentParser
 import JSONCoding
 import Migration
+import Policy
 
 extension SubscriptionsCommand {
     /// Adds the subscriptions of a file, and creates the sessions that do not exist.
     static func store(_ file: SubscriptionFile, _ tenant: TenantOption, _ client: APIClient)
         throws(CtlError) -> CtlReport
     {
-        try BatchImport(
-            kind: "subscriptions", entries: file.subscriptions, warnings: file.warnings.messages,
+        let users = file.subscriptions.lazy.compactMap { $0["user"]?.text }
+        var warnings = file.warnings.messages
+        if let user = users.first(where: { TenantName.split($0) != nil }),
+            try LoginNames(client).havePrefix
+        {
+            warnings.append(
+                "the user \(user.excerpt) is taken literally; if it begins with a tenant, "
+                    + "its client is refused until you run 'clients delete'; "
+                    + "name the tenant with --tenant")
+        }
+        if users.contains(""), users.contains(where: { !$0.isEmpty }) {
+            warnings.append("some rows have no user, so only anonymous clients get their sessions")
+        }
+        return try BatchImport(
+            kind: "subscriptions", entries: file.subscriptions, warnings: warnings,
             batchMax: BatchImport.separateItemsMax, skipped: file.skippedCount
         ).run(client, tenant: tenant.tenant)
     }

@@ -38,7 +38,8 @@ package struct SinkAdministration {
 
     /// Creates or replaces a definition, and returns when its routes hold on every node.
     package func put(
-        _ definition: ConnectorDefinition, if condition: StoredChange.Condition = .always
+        _ definition: ConnectorDefinition, pauses: Bool = false,
+        if condition: StoredChange.Condition = .always
     )
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
@@ -57,9 +58,11 @@ package struct SinkAdministration {
                     .quotaExceeded,
                     "there are \(most) sinks and sources; delete some, or raise sinks.countMax")
             }
-            return try definition.replacing(
+            var record = try definition.replacing(
                 old, by: new, among: all.connectors.map(\.record),
                 partitionsMax: max(SinkLimits.partitionsMax, most))
+            if pauses { record.isPaused = true }
+            return record
         }
         return (try waitUntilInForce(stored), isNew)
     }

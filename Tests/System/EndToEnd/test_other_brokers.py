@@ -99,6 +99,7 @@ class OtherBrokerTests(harness.ClusterTest):
         for hint, content in samples:
             file = self.cluster.write("foreign", content)
             for done in (harness.apus("check", file), harness.apus("check", "--set", f"authorisation.file={file}"),
+                         self.node.ctl("tenants", "import", file),
                          self.node.ctl("rules", "import", file), self.node.ctl("users", "import", "--plain", file)):
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(hint, done.stderr, done.args)

@@ -76,8 +76,8 @@ class CopyTests(harness.ClusterTest):
     @needs_mosquitto
     def test_withheld_messages_fail_the_copy(self):
         rules = self.cluster.write("acl", "topic write #\ntopic read device/1\ntopic read $SYS/#\n")
-        done = self.copy(self.mosquitto(30, f"acl_file {rules}").address, "part", "--count-timeout", "5s", code=1)
-        self.assertIn("sent 1 messages, but it counts", done.stderr)
+        done = self.copy(self.mosquitto(30, f"acl_file {rules}").address, "part", code=1)
+        self.assertIn("sent 1 messages, but it counts 30", done.stderr)
 
     def test_a_copy_over_tls_is_verified_only_by_a_count(self):
         cluster = self.enterContext(harness.Cluster())

@@ -58,6 +58,9 @@ class TransferTests(harness.ClusterTest):
         exported = self.round_trip("rules")
         self.assertEqual([one["locked"] for one in json.loads(exported)], [False, True, False])
         self.ctl(self.node, "rules", "import", "-", "--tenant", "c", stdin=exported, code=64)
+        key = self.node.api("POST", "/keys", {"name": "own", "role": "admin", "tenant": "b"}).json["key"]
+        self.ctl(self.node, "rules", "import", "-", "--key-file", self.cluster.write("b", key), stdin=exported, code=64)
+        self.assertEqual(self.node.api("GET", "/rules?tenant=b").json["text"], "default deny\n")
         self.ctl(self.node, "rules", "import", "-", stdin=exported.replace('"tenant"', '"Tenant"'), code=64)
 
     def test_definitions_of_streams_groups_sinks_and_sources(self):
@@ -75,6 +78,11 @@ class TransferTests(harness.ClusterTest):
             shown = self.ctl(self.old, kind, "show", name, "--json").stdout
             self.assertIn("Nothing was changed", self.ctl(self.node, kind, "import", "-", stdin=shown).stdout)
 
+    def test_a_paused_sink_is_stored_as_paused_in_one_step(self):
+        body = {"topics": ["held"], "republish": {"topic": "out"}}
+        self.addCleanup(self.node.api, "DELETE", "/sinks/held")
+        self.assertTrue(self.node.api("PUT", "/sinks/held?pause=true", body).json["paused"])
+
     def test_retained_messages_keep_payloads_and_properties_and_are_not_delivered(self):
         publisher, watcher = self.connect(self.old), self.connect(self.nodes[1])
         watcher.subscribe("r/#")
@@ -83,7 +91,9 @@ class TransferTests(harness.ClusterTest):
         publisher.publish("r/a b\u00e9", bytes(range(256)) * 5000, retain=True, content_type="x", response_topic="y",
                           correlation_data=b"\xff", user_properties=[("k", "1"), ("k", "2")])
         publisher.publish("r/text", '\ufeff}"\\\n\0\u2028', retain=True, payload_format=1)
-        self.assertEqual(self.round_trip("retained").count("\n"), 1102)
+        publisher.publish("r/controls", b"\1" * 4_000_000, retain=True)
+        publisher.publish("r/quotes", b'"' * 8_000_000, retain=True)
+        self.assertEqual(self.round_trip("retained").count("\n"), 1104)
         self.assertEqual(watcher.pending(), [])
 
     def test_retained_import_reports_what_it_leaves_out(self):
@@ -131,6 +141,7 @@ class TransferTests(harness.ClusterTest):
         self.assertIn("--create-for", self.ctl(*add, "absent", "a", code=1).stderr)
         self.assertIn("clean session", self.ctl(*add, "clean", "a", "--create-for", "ann", code=1).stderr)
         self.assertIn("user 'ann'", self.ctl(*add, "kept", "a", "--create-for", "bob", code=1).stderr)
+        self.assertIn("taken literally", self.ctl(*add, "other", "b", "--create-for", "q/ann").stderr)
         self.ctl(*add, "kept", "a", "--create-for", "ann")
         clean.publish("a", "1")
         self.assertEqual(kept.receive().payload, b"1")
