@@ -70,7 +70,7 @@ private struct RetainedSummary: Encodable {
     let qos: UInt8
     let byteCount, payloadBytes: Int
     let publishedAt, expiresAt: UInt64?
-    var payload, payloadBase64: String?
+    let payload, payloadBase64: String?
     let truncated: Bool?
 
     init(_ item: RetainedPreview, hasPayload: Bool) {
@@ -92,7 +92,7 @@ struct RetainedDetail: Encodable {
     let contentType, responseTopic, correlationDataBase64: String?
     let userProperties: [UserPropertyBody]?
     /// Exactly one is set: `payload` if the payload is UTF-8.
-    let payload, payloadBase64: String?
+    var payload, payloadBase64: String?
 
     init(_ message: AdminMessage, expiresAt: UInt64) {
         topic = message.topic.text

@@ -78,7 +78,7 @@ extension Worker {
         if draining.isActive || isMajorityStopping {
             session.pointee.cold?.will.recordDrain()
         } else {
-            session.pointee.cold?.will.recordMove()
+            session.pointee.cold?.will.recordOutage()
         }
         let outage = isMajorityStopping ? DrainController.majorityStops : draining.outageCause
         let cause = draining.isActive ? nil : outage

@@ -4,17 +4,22 @@ import MQTT
 import Policy
 
 /// The will of one connection, and what decides when it is published. Part of `SessionColdState`.
-struct SessionWill {
+package struct SessionWill {
     private(set) var message: WillMessage?
     /// The client sent no client id, so it is assigned a different one on each connection.
     private var hasAssignedID = false
     /// The node is closing the connection for a shutdown or a drain.
     private(set) var isClosedByDrain = false
-    /// The broker is closing the connection for a rebalance, an outage or overload. No setting
-    /// discards or hastens such a will.
-    private(set) var isMoved = false
+    /// The broker is closing the connection for a rebalance. No setting discards or hastens such a
+    /// will.
+    private var isMoved = false
+    /// The broker is closing the connection for an outage or overload. No setting discards such a
+    /// will.
+    private var isClosedByOutage = false
 
-    mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
+    package init() {}
+
+    package mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
         self.message = message
         self.hasAssignedID = hasAssignedID
     }
@@ -25,17 +30,23 @@ struct SessionWill {
 
     mutating func recordMove() { isMoved = true }
 
-    /// Treats a close as a move if the cause is the broker's own trouble, and not the client.
+    package mutating func recordOutage() { isClosedByOutage = true }
+
+    /// Treats a close as an outage if the cause is the broker's own trouble, and not the client.
     mutating func recordClose(_ kind: EventKind) {
         if kind == .serverBusy || kind == .inboxTransientError || kind == .resourceThrottled {
-            recordMove()
+            recordOutage()
         }
     }
 
     /// The number of seconds to postpone the will because the broker closed the connection; 0
     /// if the will is not postponed. `keepAlive` is in seconds.
-    func postponement(keepAlive: UInt16, isStored: Bool) -> UInt16 {
-        guard isClosedByDrain || isMoved, message != nil else { return 0 }
+    package func postponement(keepAlive: UInt16, isStored: Bool, noWillAtShutdown: Bool?) -> UInt16
+    {
+        let waits =
+            isMoved || isClosedByDrain && noWillAtShutdown == nil
+            || isClosedByOutage && noWillAtShutdown != false
+        guard waits, message != nil else { return 0 }
         // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
         // could be published after its return.
         if hasAssignedID, !isStored { return 0 }

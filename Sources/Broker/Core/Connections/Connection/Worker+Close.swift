@@ -234,12 +234,11 @@ extension Worker {
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
-        if command.reason == .connectionLost, let cold = session.pointee.cold,
-            tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
-                || cold.will.isMoved
-        {
+        if command.reason == .connectionLost, let cold = session.pointee.cold {
+            let tenant = tenants[session.pointee.tenant]
             command.postponeWillSeconds = cold.will.postponement(
-                keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored)
+                keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
+                noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
         if command.reason == .connectionLost, sendBuffer.versions.active >= .isolation,
             let will = session.pointee.cold?.will.message, will.retain
