@@ -35,7 +35,8 @@ extension WorkerShell {
             withLoop { $0.commitOutput(id(connection), count) }
             return
         }
-        commitFrames(id(connection), start, count, sharedCount: sharedCount)
+        webSocketOutput.commitFrames(
+            id(connection), start, count, sharedCount: sharedCount, on: loop)
     }
 
     func appendShared(_ connection: ConnectionKey, _ block: SharedBlock, _ part: Range<Int>) {

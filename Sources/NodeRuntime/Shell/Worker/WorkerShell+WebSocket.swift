@@ -1,7 +1,6 @@
 import Base
 import Broker
 import EventLoops
-import MQTT
 import Policy
 import WebSocket
 
@@ -25,47 +24,12 @@ extension WorkerShell {
         stageOfSlot[Int(slot)] = stages.insert(stage)
     }
 
-    /// Gives each packet of a claim its own frame. MQTT does not require that, but Paho's C client
-    /// leaves further packets of a frame unread until more bytes arrive. The last packet continues
-    /// with `sharedCount` bytes that the worker appends afterwards.
-    @inline(never)
-    func commitFrames(
-        _ connection: ConnectionID, _ start: UnsafeMutableRawPointer, _ count: Int, sharedCount: Int
-    ) {
-        var rest = UnsafeRawBufferPointer(start: start, count: count)
-        var claimed: UnsafeMutableRawPointer? = start - FrameEncoder.headerBytesMax
-        while let packet = rest.baseAddress, !rest.isEmpty {
-            var size = rest.count
-            if case .frame(let whole) = FixedHeader.decode(
-                RawSpan(_unsafeBytes: rest), offset: 0, maximumPacketSize: rest.count)
-            {
-                size = whole.totalSize
-            }
-            rest = UnsafeRawBufferPointer(rebasing: rest[size...])
-            if claimed != nil, !rest.isEmpty {
-                unframed.removeAll()
-                unframed.append(rest)
-                rest = unframed.bytes
-            }
-            let payloadCount = rest.isEmpty ? size + sharedCount : size
-            let header = FrameEncoder.headerCount(payloadCount)
-            let frame =
-                claimed.take()
-                ?? loop.claimOutput(connection, atLeast: header + size).baseAddress
-                .unsafelyUnwrapped
-            // For the first packet the ranges overlap, which copyMemory allows.
-            (frame + header).copyMemory(from: packet, byteCount: size)
-            FrameEncoder.writeHeader(payloadCount: payloadCount, at: frame)
-            loop.commitOutput(connection, header + size)
-        }
-    }
-
     func receiveFrames(
         _ connection: ConnectionID, _ slot: Int32,
         _ stage: UnsafeMutablePointer<WebSocketStage>, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
-        control.removeAll()
-        defer { if !control.isEmpty { appendControl(connection, slot) } }
+        webSocketOutput.control.removeAll()
+        defer { if !webSocketOutput.control.isEmpty { appendControl(connection, slot) } }
         guard stage.pointee.isUpgraded else {
             return upgrade(connection, slot, stage, bytes)
         }
@@ -81,11 +45,12 @@ extension WorkerShell {
                 if loop.outputCount(connection) <= WorkerLimits.outputHeldMax {
                     let range = Int(payload.offset)..<payload.end
                     FrameEncoder.appendPong(
-                        UnsafeRawBufferPointer(rebasing: bytes[range]), to: &control)
+                        UnsafeRawBufferPointer(rebasing: bytes[range]), to: &webSocketOutput.control
+                    )
                 }
                 if stage.pointee.countControl(now: loop.now) { continue }
                 stage.pointee.end = .refused(EventCause("too many WebSocket pings per second"))
-                FrameEncoder.appendClose(.policyViolation, to: &control)
+                FrameEncoder.appendClose(.policyViolation, to: &webSocketOutput.control)
                 return endFrames(connection, stage, bytes)
             case .close(let code): return closeFrames(connection, slot, stage, code, bytes)
             case .fault(let code):
@@ -94,7 +59,7 @@ extension WorkerShell {
                     EventCause(
                         "malformed, oversize or non-binary WebSocket frame (close code "
                             + "\(code.rawValue))"))
-                FrameEncoder.appendClose(code, to: &control)
+                FrameEncoder.appendClose(code, to: &webSocketOutput.control)
                 return endFrames(connection, stage, bytes)
             }
         }
@@ -112,7 +77,7 @@ extension WorkerShell {
             return consumed
         }
         stage.pointee.end = .peerClosed
-        FrameEncoder.appendClose(code, to: &control)
+        FrameEncoder.appendClose(code, to: &webSocketOutput.control)
         return endFrames(connection, stage, bytes)
     }
 
@@ -136,7 +101,7 @@ extension WorkerShell {
     ) -> Int {
         stage.pointee.isOpen = false
         appendControl(connection, loop.slot(of: connection))
-        control.removeAll()
+        webSocketOutput.control.removeAll()
         loop.close(connection, afterFlush: true)
         return bytes.count
     }
@@ -144,7 +109,7 @@ extension WorkerShell {
     /// Appends the pending control frames after the output that the worker has written.
     private func appendControl(_ connection: ConnectionID, _ slot: Int32) {
         if slot >= 0 { worker.commitPendingOutput(slot) }
-        loop.append(connection, control.bytes)
+        loop.append(connection, webSocketOutput.control.bytes)
     }
 
     func upgrade(
@@ -160,15 +125,15 @@ extension WorkerShell {
                 loop.close(connection, afterFlush: false)
                 return bytes.count
             }
-            UpgradeEncoder.appendAccept(request, to: &control)
+            UpgradeEncoder.appendAccept(request, to: &webSocketOutput.control)
             stage.pointee.isUpgraded = true
             stage.pointee.isOpen = true
             return request.consumed
         case .refused(let refusal):
             stage.pointee.end = .refused(Self.cause(of: refusal, stage))
-            UpgradeEncoder.appendRefusal(refusal, to: &control)
+            UpgradeEncoder.appendRefusal(refusal, to: &webSocketOutput.control)
             appendControl(connection, slot)
-            control.removeAll()
+            webSocketOutput.control.removeAll()
             loop.close(connection, afterFlush: true)
             return bytes.count
         }

@@ -82,9 +82,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private var wasReady = false
     /// Listeners that ran out of descriptors and have not accepted a connection since.
     private var exhausted: Set<Int> = []
-    var control = ByteWriter(capacity: 256)
-    /// The packets of one claim while `commitFrames` puts headers between them.
-    var unframed = ByteWriter()
+    var webSocketOutput = WebSocketOutput()
     var admission = ConnectionAdmission()
     /// The links to the other nodes, if there are any.
     var links: LinkEndpoint?
