@@ -110,9 +110,9 @@ def nightly_steps(seed: int) -> list[Step]:
         f"cluster-test SEEDS={seed}": 60, "bad-input": 30, "clients": 30,
         "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
         "cluster-soak": 30, "packaging-test": 120, "install-test SUITE=trixie": 90, "embedding": 90,
-        "upgrade-test": 90, "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60, "mutants": 360,
+        "upgrade-test": 90, "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60,
         "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
-        f"rehearsal SEED={seed} ARGS=--compact": 30,
+        f"rehearsal SEED={seed} ARGS=--compact": 30, "mutants": 360,
     }
     return [
         setup("cluster", "mosquitto"),

@@ -296,7 +296,7 @@ struct OpenAPITests {
             let lists = [
                 Self.inspectionExchanges, Self.exchanges, Self.dataExchanges,
                 Self.configurationExchanges, Exchange.ofSinks, Exchange.ofStreams,
-                Exchange.ofBackends,
+                Exchange.ofBackends, Exchange.ofTransfer, Exchange.ofTraffic,
             ]
             for exchange in lists.joined() {
                 check(exchange, rig)

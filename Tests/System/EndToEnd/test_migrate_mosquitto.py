@@ -309,7 +309,8 @@ class DynamicSecurityTests(MigrationTest):
         clients = {user: {"roles": some("rolename", names, 2) + end} for user in users}
         clients |= {"admin": {"roles": [{"rolename": "all"}]}, "off": {"disabled": True}, "tied": {"clientid": "t 1"}}
         return {
-            "defaultACLAccess": dict(zip(["publishClientSend", "publishClientReceive", "subscribe"], defaults)),
+            "defaultACLAccess": dict(
+                zip(["publishClientSend", "publishClientReceive", "subscribe"], defaults, strict=True)),
             "roles": [{"rolename": name, "acls": acls} for name, acls in roles.items()], "anonymousGroup": "g",
             "groups": [{"groupname": name, "roles": some("rolename", names, 2) + end,
                         "clients": some("username", users, 5)} for name in "hg"],

@@ -19,6 +19,14 @@ class CounterTests(harness.ClusterTest):
     def traffic(self, name):
         return self.node.api("GET", f"/sessions/{name}").json["traffic"]
 
+    def test_a_tenant_with_short_connections_is_ranked(self):
+        def is_shown():
+            with self.node.connect(user="brief/sender") as client:
+                client.publish("a")
+            rows = self.node.api("GET", "/tenants?rates=true").json["items"]
+            return any(one["name"] == "brief" and one["rates"]["messagesIn"] and not one["connections"] for one in rows)
+        wait_until(is_shown, "the tenant has rates")
+
     def test_every_delivery_path_counts_each_message_and_byte_once(self):
         kinds = [("", True), ("", False), ("$share/g/", True)]
         cases = [(*kind, qos, size) for kind in kinds for qos in (0, 1) for size in (10, 20_000)]
@@ -120,11 +128,3 @@ class TenantTests(harness.ClusterTest):
                     and "\nbusy " in self.node.ctl("tenants", "top", "--limit", 1).stdout)
         wait_until(is_shown, "the tenant has rates")
         self.assertEqual({one["rates"]["bytesIn"] for one in self.get("/tenants/bus/history")["samples"]}, {0})
-
-    def test_a_tenant_with_short_connections_is_ranked(self):
-        def is_shown():
-            with self.node.connect(user="brief/sender") as client:
-                client.publish("a")
-            rows = self.get("/tenants?rates=true")["items"]
-            return any(one["name"] == "brief" and one["rates"]["messagesIn"] and not one["connections"] for one in rows)
-        wait_until(is_shown, "the tenant has rates")

@@ -44,7 +44,7 @@ class TransferTests(harness.ClusterTest):
         self.assertEqual([row["user"] for row in rows[:3]], ['="=1+1"', '="+49170"', '="@a,=b"'])
         self.ctl(self.old, "users", "set", "people/ann", stdin="horse\n")
         self.round_trip("users", "--tenant", "people")
-        for name, secret in [*zip(names, (row["secret"] for row in rows)), ("ann", "horse")]:
+        for name, secret in [*zip(names, (row["secret"] for row in rows), strict=True), ("ann", "horse")]:
             self.assertEqual(self.node.login(user="people/" + name, password=secret), 0, name)
             self.assertEqual(self.node.login(user="people/" + name, password="wrong"), 0x86, name)
         for text in (generated, self.ctl(self.old, "users", "export", "--json").stdout):
@@ -115,7 +115,9 @@ class TransferTests(harness.ClusterTest):
             for number in range(1010):
                 client.subscribe(f"s/{number}")
         self.connect(self.old, "online", clean=False).subscribe("s/#", 2 | 4 | 8, subscription_id=7)
-        self.assertEqual(self.round_trip("subscriptions").count("\n"), 1011)
+        filters = [json.loads(line)["filter"] for line in self.round_trip("subscriptions").splitlines()]
+        # The sources of another test subscribe to `far`.
+        self.assertEqual(sum(one != "far" for one in filters), 1011)
 
     def test_a_prepared_session_survives_a_restart_and_queues_what_its_user_may_read(self):
         ann, bob = self.login("p/ann"), self.login("p/bob")
