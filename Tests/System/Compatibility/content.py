@@ -28,6 +28,7 @@ TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_st
 # archive.py gives this tenant settings, a user, rules and a ban.
 CONFIGURED_TENANT = "staff"
 MARKER = "end of the queue"
+MARKER_BYTES = 94
 # After a downtime that did not count, the header of a new message also holds the offset to the wall time.
 WALL_OFFSET_BYTES = 16
 
@@ -113,7 +114,11 @@ def try_access(node):
 
 
 def publish_markers(node):
-    """Publishes one message for each subscription. It tests the stored route and marks the end of the queue."""
+    """Publishes one message for each subscription. It tests the stored route and marks the end of the queue.
+
+    Returns the stored size of the message for `device-1`.
+    """
+    before = node.json("/api/v1/sessions/device-1")["queuedBytes"]
     for tenant, user in USERS.items():
         filters = [one["filter"] for session in sessions(node, tenant) for one in session["subscriptions"]]
         client = Client(node, "marker-publisher", user, is_persistent=False)
@@ -121,6 +126,7 @@ def publish_markers(node):
             topic = topic_filter.removeprefix("$share/pool/").replace("+", "marker").replace("#", "marker")
             client.publish(topic, MARKER)
         client.disconnect()
+    return node.json("/api/v1/sessions/device-1")["queuedBytes"] - before
 
 
 def drain(nodes):

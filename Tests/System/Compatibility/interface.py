@@ -54,10 +54,12 @@ def field_paths(value):
 class Interface:
     """What one binary offers. `node` runs that binary on the released data."""
 
-    def __init__(self, node):
+    def __init__(self, node, *peers):
         self.node = node
         self.openapi = node.json("/api/v1/openapi.json")
-        self.metrics = set(re.findall(r"^# TYPE (\S+)", node.get("/metrics"), re.MULTILINE))
+        # Only the owner of a sink has its metrics.
+        pages = "".join(one.get("/metrics") for one in (node, *peers))
+        self.metrics = set(re.findall(r"^# TYPE (\S+)", pages, re.MULTILINE))
         self.response = functools.cache(lambda path: node.json(EXAMPLES.get(path, path)))
 
     def missing(self, entries):

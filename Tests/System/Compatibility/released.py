@@ -88,8 +88,7 @@ def steps(cluster, release):
     cluster.start()
     yield from inspect(nodes, "opened", release)
     # The restart then replays a log that both versions have written.
-    content.publish_markers(nodes[-1])
-    has_offset = "DOWNTIME_NOT_COUNTED" in nodes[-1].data.with_suffix(".log").read_text()
+    has_offset = content.publish_markers(nodes[-1]) == content.MARKER_BYTES + content.WALL_OFFSET_BYTES
     cluster.kill()
     cluster.start()
     yield from inspect(nodes, "restarted", release, content.WALL_OFFSET_BYTES if has_offset else 0)
@@ -139,8 +138,8 @@ def compare(results, name, expected):
             raise Failure("\n  ".join([f"{name}: the content differs in step '{step}'", *differences]))
 
 
-def check_interface(node, name, lists):
-    interface = Interface(node)
+def check_interface(nodes, name, lists):
+    interface = Interface(*nodes)
     for file in lists:
         entries = json.loads(file.read_text())
         if missing := interface.missing(entries):
@@ -155,7 +154,10 @@ def check(cluster, release, name, expected):
     print(f"{name}: the content is complete, survives a restart and drains in order")
     # The later lists have fields of the tenant `plant` and of a sink, which only one release's data has.
     lists = sorted(INTERFACES.glob("*.json")) if release == SINK_RELEASE else [INTERFACES / "5f030c5.json"]
-    check_interface(cluster.nodes[0], name, lists)
+    if release == SINK_RELEASE:
+        wait_until(lambda: any("apus_sink_messages_total{" in node.get("/metrics") for node in cluster.nodes),
+                   "the owner of the sink reports it")
+    check_interface(cluster.nodes, name, lists)
     if has_logins(release):
         compare(access_steps(cluster, release), name, expected)
         print(f"{name}: clients have the same access")

@@ -4,6 +4,7 @@
 Arguments are passed on to `schemathesis run`. Afterwards every node must still be running and serve clients.
 """
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -17,6 +18,9 @@ MEMBERSHIP = "^(drainNode|leaveCluster|removeNode)$"
 # The API rightly refuses some requests that match the schema: an invented cursor, a malformed topic filter, members
 # that exclude each other. Those responses must still be documented, which the other checks verify.
 EXCLUDED_CHECK = "positive_data_acceptance"
+
+HOOKS = {"SCHEMATHESIS_HOOKS": "fuzz_api_hooks", "PYTHONPATH": str(pathlib.Path(__file__).resolve().parent),
+         "PYTHONDONTWRITEBYTECODE": "1"}
 
 CONFIGURATION = """
 [checks.negative_data_rejection]
@@ -42,7 +46,7 @@ def main():
             [pathlib.Path(sys.executable).with_name("schemathesis"), "--config-file", configuration, "run",
              f"{nodes[1].url}/api/v1/openapi.json", "--header", f"Authorization: Bearer {key}", "--checks", "all",
              "--exclude-checks", EXCLUDED_CHECK, "--max-examples", "30", "--request-timeout", "20", *sys.argv[1:]],
-            cwd=cluster.directory, check=False)
+            cwd=cluster.directory, env=os.environ | HOOKS, check=False)
         for node in nodes:
             node.wait_ready()
         return done.returncode
