@@ -182,7 +182,7 @@ package final class SimulationRun {
     // MARK: Running
 
     package func run() -> SimulationReport {
-        while step < options.steps {
+        while step < options.steps || awaitsGroupTraffic {
             advance(isQuiet: false)
             for actor in actors { disturb(actor) }
             checkVerifications()
@@ -204,6 +204,19 @@ package final class SimulationRun {
         checkExpiredRemoved()
         checkVerifications()
         return report()
+    }
+
+    /// On one node, a run must check a group delivery. It goes on until a group is owed one.
+    private var awaitsGroupTraffic: Bool {
+        guard options.nodes == 1, !groups.isEmpty, step < 2 * options.steps else { return false }
+        var journal = journal
+        for actor in actors where actor.kind == .publisher { journal.recordAcknowledged(actor) }
+        return !groups.contains { group in
+            guard let since = group.journal.since else { return false }
+            return journal.acknowledged(group.innerFilter).contains {
+                $0.step > since && $0.qos == .atLeastOnce
+            }
+        }
     }
 
     /// No divergence is injected here, so any finding is a divergence of a real state machine or

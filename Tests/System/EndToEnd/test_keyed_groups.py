@@ -2,11 +2,12 @@
 
 import collections
 import select
+import signal
 import struct
 import time
 
 import harness
-from mqtt_client import PUBACK, PUBLISH, UNSUBSCRIBE, prefixed
+from mqtt_client import PUBACK, PUBLISH, UNSUBSCRIBE, Closed, prefixed
 
 KEYS = 1_000
 FILTER = "$share/keyed/d/#"
@@ -97,3 +98,31 @@ class KeyedGroupTests(harness.ClusterTest):
         self.during(lambda: (self.nodes[2].kill(), self.die(2), self.die(5)))
         leave = struct.pack("!HB", 9, 0) + prefixed(FILTER)
         self.assertNotIn(4, self.during(lambda: self.members[4].send(UNSUBSCRIBE, leave, 2)).values())
+
+
+class PausedNodeTests(harness.ClusterTest):
+    node_count = 3
+
+    @classmethod
+    def options(cls):
+        return {"cluster.balancer.enabled": False}
+
+    def test_a_node_that_wakes_after_its_fence_delivers_no_key_that_has_moved(self):
+        [own] = [one["id"] for one in self.node.api("GET", "/cluster/nodes").json["nodes"]
+                 if one["address"] == self.node.links]
+        for one in self.node.api("GET", "/cluster/ranges").json["ranges"]:
+            path = f"/cluster/ranges/{one['id']}/transfer"
+            harness.wait_until(lambda path=path: self.node.api("POST", path, {"node": own}).status == 200)
+        self.node.api("PUT", "/groups/keyed", {"filter": "d/#", "strategy": "topic"})
+        paused = self.nodes[2]
+        old, new, sender = (self.connect(node, timeout=harness.PATIENCE_SECONDS) for node in self.nodes[::-1])
+        old.subscribe(FILTER), new.subscribe(FILTER)
+        paused.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(paused.process.send_signal, signal.SIGCONT)
+        for key in range(30):
+            sender.publish(f"d/{key}")
+        topics = set()
+        while len(topics) < 30:
+            topics.add(new.receive().topic)
+        paused.process.send_signal(signal.SIGCONT)
+        self.assertRaises(Closed, old.receive)

@@ -44,6 +44,9 @@ final class KeyedGroupWorkload {
     /// Each of these strategies keeps a topic together. The cluster must be whole.
     func declare(_ choice: Int, ask: (NodeRequest) -> AdminResponse?) {
         record.strategy = [.topic, .level(1), .topic, .level(1), .single][choice % 5]
+        // As in the API, the record tells the members' nodes that the group has keys.
+        guard let put = try? StoredChange.put(record, if: .always) else { return }
+        _ = ask(.changeConfiguration([put]))
         let query = InboxQuery.declaration(
             SessionName(tenant: record.tenant.bytes, clientID: record.queue.clientID))
         _ = ask(
