@@ -37,8 +37,9 @@ class Release:
         (self.stateful_set,) = self.of_kind("StatefulSet")
         self.pod = self.stateful_set["spec"]["template"]["spec"]
         (self.container,) = self.pod["containers"]
-        (headless,) = [service for service in self.of_kind("Service") if service["spec"].get("clusterIP") == "None"]
-        test.assertEqual(headless["metadata"]["name"], self.stateful_set["spec"]["serviceName"])
+        (headless,) = [service for service in self.of_kind("Service")
+                       if service["metadata"]["name"] == self.stateful_set["spec"]["serviceName"]]
+        test.assertEqual(headless["spec"]["clusterIP"], "None")
         test.assertTrue(headless["spec"]["publishNotReadyAddresses"])
         self.domain = f"{headless['metadata']['name']}.iot.svc.cluster.local"
         self.secrets = secrets or {}
