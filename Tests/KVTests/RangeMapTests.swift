@@ -53,6 +53,20 @@ struct RangeMapTests {
         #expect(isNew && map[.inbox] == [told])
     }
 
+    @Test("new members for each of 256 ranges replace the old ones, and only once")
+    func membersOfAllRanges() {
+        let old = RangeMap.initialRanges(store: .inbox, count: 256, node: Self.node, workers: 3)
+        var map = RangeMap(old)
+        var expected = old
+        for index in old.indices.reversed() {
+            expected[index].configurationVersion += 1
+            expected[index].learners = [NodeID(2)]
+            let changes = [expected[index], old[index], expected[index]].map { map.insert([$0]) }
+            #expect(changes == [true, false, false])
+            #expect(map[.inbox] == expected)
+        }
+    }
+
     @Test("a stale update for a range that has been split is ignored")
     func lateUpdate() {
         let whole = range(1, [], nil)

@@ -111,12 +111,22 @@ package struct RangeMap: Sendable {
 
     private mutating func insert(_ descriptor: RangeDescriptor, isExact: Bool) -> Bool {
         let store = Int(descriptor.id.store.rawValue)
+        func replaces(_ known: RangeDescriptor) -> Bool {
+            isExact && known.leader != descriptor.leader
+                ? !known.isNewer(than: descriptor) : descriptor.isNewer(than: known)
+        }
+        // All ranges can change their leaders or members at once, so these updates must not scan.
+        let index = firstAfter(descriptor.bounds.start, in: stores[store]) - 1
+        if index >= 0, stores[store][index].id == descriptor.id,
+            stores[store][index].bounds == descriptor.bounds
+        {
+            guard replaces(stores[store][index]) else { return false }
+            stores[store][index] = descriptor
+            return true
+        }
         for known in stores[store] {
             if known.id == descriptor.id {
-                let isNew =
-                    isExact && known.leader != descriptor.leader
-                    ? !known.isNewer(than: descriptor) : descriptor.isNewer(than: known)
-                if !isNew { return false }
+                if !replaces(known) { return false }
             } else if known.bounds.overlaps(descriptor.bounds),
                 known.boundaryVersion >= descriptor.boundaryVersion
             {
