@@ -6,10 +6,12 @@ import Testing
 
 @Suite("Unexpected connections to the link port")
 struct LinkUnknownPeerTests {
-    private func rig(_ poller: PollerKind, isBootstrapping: Bool = false) throws -> LinkRig {
+    private func rig(
+        _ poller: PollerKind, isBootstrapping: Bool = false, handshakeTime: Duration = .seconds(60)
+    ) throws -> LinkRig {
         let rig = try LinkRig(poller, nodes: 1) {
             $0.isBootstrapping = isBootstrapping
-            $0.handshakeTime = .milliseconds(200)
+            $0.handshakeTime = handshakeTime
             $0.pendingHandshakesMax = 4
         }
         // Nothing listens on that port. The test acts as the peer.
@@ -121,7 +123,7 @@ struct LinkUnknownPeerTests {
         "random bytes close the connection and leak no memory", arguments: PollerKind.backends,
         Seed.series(6))
     func randomBytes(poller: PollerKind, seed: Seed) throws {
-        let rig = try rig(poller)
+        let rig = try rig(poller, handshakeTime: .milliseconds(200))
         var random = seed.random()
         for round in 0..<120 {
             let client = LoopbackClient(port: rig.nodes[0].port)
@@ -163,7 +165,7 @@ struct LinkUnknownPeerTests {
         "connections without a handshake are limited in number and closed after a timeout",
         arguments: PollerKind.backends)
     func silent(poller: PollerKind) throws {
-        let rig = try rig(poller)
+        let rig = try rig(poller, handshakeTime: .milliseconds(200))
         let clients = (0..<40).map { _ in LoopbackClient(port: rig.nodes[0].port) }
         rig.run(turns: 200) { false }
         #expect(connections(rig) <= 2 * 4 + 3)
