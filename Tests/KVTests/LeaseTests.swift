@@ -153,14 +153,30 @@ struct LeaseTests {
         return numbers
     }
 
-    private func grant(_ request: UInt64?, behind index: UInt64, to stage: LeaderFixture) throws {
+    private func grant(
+        _ request: UInt64?, behind index: UInt64, at time: WallTime = .zero, to stage: LeaderFixture
+    ) throws {
         let number = try #require(request)
         stage.hear(.leaseGrant, from: LeaderFixture.address(2)) {
             LeaseGrant(
                 range: stage.range.id, number: number, term: 3, milliseconds: 1_000,
-                commitIndex: index, time: .zero
+                commitIndex: index, time: time
             ).encode(into: &$0)
         }
+    }
+
+    @Test("the follower of an idle range takes over at the time of its last grant")
+    func timeOfIdleRange() throws {
+        let stage = LeaderFixture(.dist, leader: 2)
+        let time = WallTime(milliseconds: 60_000)
+        stage.pass(RangeLimits.leaseRenewAfter)
+        try grant(requests(of: stage).last, behind: stage.index, at: time, to: stage)
+        stage.lead()
+        requestLease(1, from: stage)
+        let frame = try #require(stage.take(.leaseGrant, to: 2).first)
+        var reader = ByteReader(frame.span.bytes)
+        let own = try LeaseGrant(frame.span.bytes, reader: &reader)
+        #expect(own.time == time)
     }
 
     @Test("a lease is acquired even if its grant arrives after the next request was sent")
