@@ -93,6 +93,38 @@ struct RangeOutageTests {
         #expect(member.received.map(\.payload) == ["1", "2"])
     }
 
+    @Test("a late push to a member that has left does not repeat what the member acknowledged")
+    func acknowledgedBeforeLeaving() throws {
+        let stage = try RigStage(workers: 2) {
+            ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [.supported])
+            $0.lateMailPercent = 90
+        }
+        let workers = stage.rig.rigWorkers.map(\.worker)
+        let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
+        let first = stage.client("first", to: 1 - home, expiry: 60)
+        let second = stage.client("second", to: home, expiry: 60)
+        let publisher = stage.client("publisher")
+        first.defersAcknowledgements = true
+        _ = stage.subscribe(first, "$share/g/a")
+        publisher.publish("a", "1", qos: .atLeastOnce)
+        stage.settle([]) { !stage.frames(.groupPush, to: 1 - home).isEmpty }
+        let late = stage.frames(.groupPush, to: 1 - home)
+        stage.settle([first]) { first.received.count == 1 }
+        _ = stage.subscribe(second, "$share/g/a")
+        stage.pass([second], for: .milliseconds(100))
+        stage.rig.isolated = [home]
+        first.sendDeferred()
+        first.leave()
+        stage.pass([], for: .milliseconds(50))
+        stage.deliver(.groupPush, late, from: home, to: 1 - home)
+        stage.pass([], for: .milliseconds(250))
+        stage.rig.isolated = []
+        stage.pass([second], for: .seconds(2))
+        publisher.publish("a", "2", qos: .atLeastOnce)
+        stage.pass([second], for: .seconds(2))
+        #expect(second.received.map(\.payload) == ["2"])
+    }
+
     @Test("a QoS 2 message that returns to its group during a long outage is stored once")
     func returnedOnce() throws {
         let stage = try RigStage(workers: 2) { $0.rangesPerStore = 1 }

@@ -7,7 +7,33 @@ import Inbox
 struct GroupAcknowledgements {
     private var memberships: [GroupMembership] = []
 
+    /// The memberships of closed connections that wait for responses, by connection token.
+    private var closing: [UInt64: [GroupMembership]] = [:]
+
     var isEmpty: Bool { memberships.isEmpty }
+
+    /// Whether a closed connection has acknowledgements or takes that are not yet committed.
+    func isClosing(_ token: UInt64) -> Bool { closing[token] != nil }
+
+    /// Removes and returns the memberships of a connection that ends.
+    mutating func close(_ share: ShareState) -> [GroupMembership] {
+        let all = share.removeAll()
+        for membership in all where !Self.isSettled(membership) {
+            closing[membership.session.token, default: []].append(membership)
+        }
+        return all
+    }
+
+    /// Call it after each response to the membership's acknowledgements and takes.
+    mutating func forgetIfSettled(_ membership: GroupMembership) {
+        let token = membership.session.token
+        if closing[token]?.allSatisfy(Self.isSettled) == true { closing[token] = nil }
+    }
+
+    private static func isSettled(_ membership: GroupMembership) -> Bool {
+        membership.acknowledgements.isEmpty && membership.openAcknowledgements == 0
+            && membership.openTakes == 0
+    }
 
     mutating func add(
         _ membership: GroupMembership, _ sequence: UInt64, _ kind: AcknowledgementKind

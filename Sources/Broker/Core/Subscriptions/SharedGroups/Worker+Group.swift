@@ -164,7 +164,7 @@ extension Worker {
         }
         for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
         session.pointee.stored.map { groupAcknowledgements.addTransferred($0) }
-        for membership in share.removeAll() {
+        for membership in groupAcknowledgements.close(share) {
             if session.pointee.windows.isStored {
                 sendGroupCredit(membership, session, 0)
             } else {
@@ -335,6 +335,7 @@ extension Worker {
     /// the member's pending acknowledgements and takes, or those messages would also go to another
     /// member.
     func sendFinalCredit(of membership: GroupMembership) {
+        groupAcknowledgements.forgetIfSettled(membership)
         guard let finalCredit = membership.finalCredit else { return }
         flushAcknowledgements(of: membership)
         guard membership.openAcknowledgements == 0, membership.openTakes == 0 else { return }

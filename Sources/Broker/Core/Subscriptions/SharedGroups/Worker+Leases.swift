@@ -55,7 +55,7 @@ extension Worker {
     }
 
     /// Handles a push for a closed connection, whose final credit may have been lost. The final
-    /// credit is resent after a delay so that it follows the connection's acknowledgements.
+    /// credit is resent only after the group has committed the connection's acknowledgements.
     /// Otherwise QoS 1 messages could be delivered twice.
     private func resendFinalCredit(_ push: GroupPushMessage) {
         let finalCredit = GroupCreditMessage(

@@ -24,7 +24,9 @@ extension Worker {
                 }
             case .leave(let membership): leaveWhenSettled(membership)
             case .take(let lease): take(lease)
-            case .finalCredit(let message): sendGroupCredit(message)
+            case .finalCredit(let message):
+                let isEarly = groupAcknowledgements.isClosing(message.connectionToken)
+                if isEarly { retryLater(work) } else { sendGroupCredit(message) }
             case .transfer(let lease, let incarnation): transfer(lease, incarnation)
             case .refusedTransfers(let member, let pause) where pause > 0:
                 retryLater(.refusedTransfers(member, pause: pause - 1))
