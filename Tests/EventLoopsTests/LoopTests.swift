@@ -346,20 +346,19 @@ struct LoopTests {
     )
     func descriptorExhaustion() async {
         await #expect(processExitsWith: .success) {
-            exitUnless(11, apus_set_descriptor_limit(200) == 0)
             for poller in PollerKind.backends {
                 let rig = try LoopRig(poller) { $0.acceptPause = .milliseconds(5) }
                 rig.handler.echoBytes()
                 let (first, _) = rig.connect()
-                // The clients wait in the listen backlog while all descriptors are in use.
+                // The clients wait in the listen backlog while no descriptor is available.
                 let clients = (0..<4).map { _ in LoopbackClient(port: rig.port) }
-                var taken: [Int32] = []
-                while case let copy = apus_duplicate(2), copy >= 0 { taken.append(copy) }
+                // A full table would not stay full: other threads open and close files.
+                exitUnless(11, apus_set_descriptor_limit(3) == 0)
                 exitUnless(12, rig.run { rig.loop.counters.acceptPauses >= 2 })
                 exitUnless(13, rig.handler.open.count == 1)
                 first.send([5])
                 exitUnless(14, rig.collect(first, count: 1) == [5])
-                for copy in taken { apus_close(copy) }
+                exitUnless(15, apus_set_descriptor_limit(200) == 0)
                 exitUnless(16, rig.run { rig.handler.open.count == 5 })
                 for client in clients {
                     client.send([6])
