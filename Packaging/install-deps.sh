@@ -86,7 +86,8 @@ fi
 
 if [ "${1:-}" = "--monitoring" ]; then
     need_command prometheus prometheus
-    need_command promtool promtool
+    # On Debian 12, promtool is part of the package prometheus.
+    if apt-cache show promtool >/dev/null 2>&1; then need_command promtool promtool; fi
     need_command openssl openssl
 fi
 
