@@ -1,4 +1,5 @@
 import Base
+import Broker
 import Dist
 import KV
 import MQTT
@@ -123,6 +124,40 @@ struct RangeOutageTests {
         publisher.publish("a", "2", qos: .atLeastOnce)
         stage.pass([second], for: .seconds(2))
         #expect(second.received.map(\.payload) == ["2"])
+    }
+
+    @Test("a member gets its QoS 2 lease after an outage that filled the queue of retries")
+    func fullRetryQueue() throws {
+        let stage = try RigStage(workers: 2) { ($0.rangesPerStore, $0.lateMailPercent) = (1, 90) }
+        let workers = stage.rig.rigWorkers.map(\.worker)
+        let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
+        let leaver = stage.client("leaver", to: 1 - home, expiry: 600)
+        let member = stage.client("member", to: 1 - home, expiry: 600)
+        let publisher = stage.client("publisher", to: home)
+        leaver.defersAcknowledgements = true
+        _ = stage.subscribe(leaver, "$share/g/a", "$share/g/b")
+        _ = stage.subscribe(member, "$share/g/c")
+        var late: [[UInt8]] = []
+        for topic in ["a", "b"] {
+            publisher.publish(topic, "1", qos: .atLeastOnce)
+            stage.settle([]) { !stage.frames(.groupPush, to: 1 - home).isEmpty }
+            late += stage.frames(.groupPush, to: 1 - home)
+            stage.settle([leaver]) { leaver.received.count == late.count }
+        }
+        publisher.publish("c", "2", qos: .exactlyOnce)
+        stage.settle([publisher]) { workers[1 - home].metrics.groupPushes == 3 }
+        stage.rig.isolated = [home]
+        leaver.sendDeferred()
+        leaver.leave()
+        stage.pass([member], for: RangeLimits.outcomeTimeMax - .milliseconds(200))
+        // Each push adds a final credit, which waits for the leaver's acknowledgements.
+        let pushes = (0...WorkerLimits.retriesMax).map { late[$0 % 2] }
+        stage.deliver(.groupPush, pushes, from: home, to: 1 - home)
+        stage.pass([member], for: .seconds(2))
+        #expect(member.received.isEmpty && workers[1 - home].metrics.retriesLost > 0)
+        stage.rig.isolated = []
+        stage.pass([member], for: .seconds(6))
+        #expect(member.received.map(\.payload) == ["2"])
     }
 
     @Test("a QoS 2 message that returns to its group during a long outage is stored once")

@@ -5,6 +5,10 @@ import Inbox
 /// Owned by the worker, which proposes one command for each membership at the end of the turn. A
 /// membership is listed at most once.
 struct GroupAcknowledgements {
+    /// The maximum number of closed connections that wait for responses. A group may repeat the
+    /// QoS 1 messages that a further connection has acknowledged.
+    static let closingMax = 1 << 20
+
     private var memberships: [GroupMembership] = []
 
     /// The memberships of closed connections that wait for responses, by connection token.
@@ -18,6 +22,7 @@ struct GroupAcknowledgements {
     /// Removes and returns the memberships of a connection that ends.
     mutating func close(_ share: ShareState) -> [GroupMembership] {
         let all = share.removeAll()
+        guard closing.count < Self.closingMax else { return all }
         for membership in all where !Self.isSettled(membership) {
             closing[membership.session.token, default: []].append(membership)
         }
