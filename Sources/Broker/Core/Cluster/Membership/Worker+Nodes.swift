@@ -119,13 +119,14 @@ extension Worker {
             }
         }
         tell(.ownerAnnounce) { owner.encode(into: &$0) }
+        if let stored = session?.pointee.stored {
+            stored.senders.leaderChanged(to: wanted.leader)
+        } else {
+            session?.pointee.cold?.handshake.senders.leaderChanged(to: wanted.leader)
+        }
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
-            if session.pointee.stored?.leader != wanted.leader {
-                session.pointee.flags.insert(.awaitsFirstPush)
-            }
-            session.pointee.stored?.leader = wanted.leader
             tell(.inboxCredit) { credit.encode(into: &$0) }
         }
     }

@@ -28,6 +28,8 @@ struct ConnectHandshake {
     var expirySeconds: UInt32 = 0
     /// The limits of a persistent session's queue, as sent to its inbox in the attach command.
     var queueLimits = QueueLimits(messagesMax: 0, bytesMax: 0, policy: .dropNewest)
+    /// The changes of leader before the attach completed.
+    var senders = PushSenders()
 
     mutating func recordPartialPacket() { hasSentBytes = true }
 

@@ -92,8 +92,6 @@ struct Session: ~Copyable {
         // What the connection has published, and its will must follow; see `DepartureTask`.
         static let publishedQoS0 = Flags(rawValue: 1 << 18)
         static let publishedRetained = Flags(rawValue: 1 << 25)
-        /// The session's range has a new leader, which has not pushed anything yet.
-        static let awaitsFirstPush = Flags(rawValue: 1 << 26)
         // Limits from the tenant's settings; see Worker+Settings and Worker+Bandwidth.
         /// Bytes read from the connection are metered.
         static let metersInput = Flags(rawValue: 1 << 20)

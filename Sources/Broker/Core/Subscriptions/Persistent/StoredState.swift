@@ -22,9 +22,7 @@ final class StoredState {
     /// The first sequence that was added to the queue after this connection attached.
     let firstLive: UInt64
     private var activity: UnsafeMutablePointer<StoredActivity>?
-    /// The worker that sent the latest owner resync request, and so leads the range. Nil if the
-    /// leader has not changed.
-    var leader: WorkerAddress?
+    var senders: PushSenders
     /// The session's place in the worker's lists of those with acknowledgements to send.
     var marks: AcknowledgingSessions.Marks = []
     /// The session was resumed with subscriptions, and this connection has proposed no change of
@@ -36,11 +34,12 @@ final class StoredState {
     /// The allocated size of one instance, excluding the memory that its fields refer to.
     static let byteCount = 128
 
-    init(_ result: AttachResult, limits: QueueLimits) {
+    init(_ result: AttachResult, limits: QueueLimits, senders: PushSenders) {
         incarnation = result.incarnation
         firstLive = result.nextSequence
         expectsResubscribe = !result.subscriptions.isEmpty
         self.limits = limits
+        self.senders = senders
         if result.queuedMessages > 0 {
             depthEstimate = QueueDepthEstimate(
                 messages: Int(result.queuedMessages), bytes: Int(result.queuedBytes))

@@ -55,7 +55,8 @@ extension Worker {
         session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
         guard let cold = session.pointee.cold else { return }
         if result.isStored {
-            cold.queueState = StoredState(result, limits: cold.handshake.queueLimits)
+            cold.queueState = StoredState(
+                result, limits: cold.handshake.queueLimits, senders: cold.handshake.senders)
         }
         if result.isStored, !session.pointee.windows.isStored {
             // The client set no expiry interval, but a persistent session exists. It is resumed

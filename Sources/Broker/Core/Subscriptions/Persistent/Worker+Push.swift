@@ -92,15 +92,9 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
-            if session.pointee.flags.contains(.awaitsFirstPush), stored.leader == sender {
-                session.pointee.flags.remove(.awaitsFirstPush)
-            }
+            let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in
-                if entry.sequence == 0, let leader = stored.leader, leader != sender,
-                    !session.pointee.flags.contains(.awaitsFirstPush)
-                {
-                    // Drop QoS 0 from the previous leader, because the new leader's messages may
-                    // have overtaken it.
+                if entry.sequence == 0, !isInOrder {
                     metrics.deliveriesLost &+= 1
                     return true
                 }
