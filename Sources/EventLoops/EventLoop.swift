@@ -94,7 +94,7 @@ package final class EventLoop {
         tls = TLSEngine(options.tls)
         handshakes = .allocate(capacity: 1)
         handshakes.initialize(
-            to: HandshakeSchedule(queue: HandshakeQueue(waitingMax: options.tls.waitingMax)))
+            to: HandshakeSchedule(queue: HandshakeQueue(options.tls)))
         shared = .allocate(capacity: 1)
         shared.initialize(to: SharedWork())
         readBuffer = .allocate(byteCount: options.readSize, alignment: 16)

@@ -77,6 +77,21 @@ struct HandshakeQueueTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
+    @Test(
+        "started handshakes run oldest first, except for a backlog above the limit",
+        arguments: [(TLSLimits().orderedStepsMax, [1, 2, 3, 4, 5]), (3, [5, 4, 1, 2, 3])])
+    func backlog(limit: Int, expected: [Int]) {
+        var limits = TLSLimits()
+        limits.orderedStepsMax = limit
+        var queue = HandshakeQueue(limits)
+        for number in 1...5 { queue.addStarted(ConnectionID(rawValue: UInt64(number))) }
+        var order: [Int] = []
+        while case .started(let id)? = queue.next(canStart: { _ in true }) {
+            order.append(Int(id.rawValue))
+        }
+        #expect(order == expected)
+    }
+
     @Test("a turn runs only a part of many waiting handshakes", arguments: PollerKind.backends)
     func budget(poller: PollerKind) throws {
         let rig = try rig(poller, concurrent: 1000) { $0.handshakeTime = .seconds(300) }

@@ -38,6 +38,8 @@ package final class LoadRun {
         options.gatherMax = .zero
         options.outputHigh = plan.outputMax
         options.outputLow = 0
+        // Only clients that reconnect can exceed this.
+        options.tls.orderedStepsMax = plan.openingMax
         options.tls.handshakesMax =
             plan.routes == nil
             ? max(plan.openingMax, 1) + 1 : Int(clamping: DescriptorLimit.raise())

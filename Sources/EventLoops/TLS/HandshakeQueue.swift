@@ -10,9 +10,9 @@ import Base
 /// Owned by one loop. The limits on concurrent handshakes bound `started`. Each listener has at
 /// most `waitingMax` new handshakes. A connection that closes stays in its line until it reaches
 /// the front or the line is compacted, so a line holds at most twice that many IDs.
-struct HandshakeQueue {
+package struct HandshakeQueue {
     /// The handshake whose input is to be processed next.
-    enum Step {
+    package enum Step {
         case started(ConnectionID)
         case new(ConnectionID, since: Instant)
     }
@@ -33,8 +33,11 @@ struct HandshakeQueue {
     /// When each new handshake began to wait.
     private var arrivals: [ConnectionID: Instant] = [:]
     private let waitingMax: Int
+    private let orderedMax: Int
 
-    init(waitingMax: Int) { self.waitingMax = waitingMax }
+    package init(_ limits: TLSLimits) {
+        (waitingMax, orderedMax) = (limits.waitingMax, limits.orderedStepsMax)
+    }
 
     var isEmpty: Bool { entryCount == 0 }
 
@@ -43,7 +46,7 @@ struct HandshakeQueue {
 
     func isWaitingToStart(_ connection: ConnectionID) -> Bool { arrivals[connection] != nil }
 
-    mutating func addStarted(_ connection: ConnectionID) {
+    package mutating func addStarted(_ connection: ConnectionID) {
         started.append(connection)
         entryCount += 1
     }
@@ -73,8 +76,8 @@ struct HandshakeQueue {
 
     /// Removes and returns the next step. A line is skipped if `canStart` rejects its first
     /// connection. The connection of a `started` step may have closed.
-    mutating func next(canStart: (ConnectionID) -> Bool) -> Step? {
-        if let connection = started.popFirst() {
+    package mutating func next(canStart: (ConnectionID) -> Bool) -> Step? {
+        if let connection = started.count > orderedMax ? started.popLast() : started.popFirst() {
             entryCount -= 1
             return .started(connection)
         }
