@@ -38,7 +38,7 @@ package struct TLSLimits: Sendable {
     /// If more started handshakes than this wait for CPU time, the newest goes first. A load
     /// generator that is far behind would otherwise reach each one after the server's timeout.
     package var orderedStepsMax = Int.max
-    /// The part of them for a listener whose own limit is 0.
+    /// The part of `handshakesMax` for a listener whose own limit is 0.
     package var listenerHandshakesMax = 256
     /// The maximum number of a listener's handshakes that wait to start. Further ones are rejected.
     package var waitingMax = 32_768
