@@ -55,13 +55,15 @@ check: deps ## run some test targets, unoptimized, and rebuilt in seconds [TESTS
 	APUS_TESTS="$(TESTS)" $(COMPILE_DEBUG) --build-tests
 	APUS_TESTS="$(TESTS)" $(SWIFT) test $(DEBUG) --skip-build $(if $(FILTER),--filter $(FILTER))
 
-format: ## format the Swift files
+format: ## format the Swift files, and list the console's files in Console.c
+	Packaging/embed-console.sh
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)
 
 lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint and tsc
 	@Packaging/install-deps.sh --lint
 	$(SWIFT) format lint --strict --parallel --recursive $(SWIFT_FILES)
 	Packaging/lint-scripts.sh
+	Packaging/embed-console.sh --check
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
 	tsc --project $(CONSOLE_FILES)
 
