@@ -333,9 +333,15 @@ elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="
 		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
 	done
 
-upgrade-test: deps ## upgrade three nodes to a next version under load, roll back and finalize
+# OLD_APUS names a program of the last release, which is otherwise built from the git history.
+# PATCHED=1 instead upgrades this checkout to a copy with a further cluster version.
+upgrade-test: deps ## upgrade three nodes from the last release under load, with a rollback [OLD_APUS=path] [PATCHED=1]
 	$(call build,apus)
-	Tests/System/Compatibility/build-next.sh $(SWIFT) build $(RELEASE) --product apus
+	$(if $(PATCHED),$(UPGRADE_TO_PATCHED),$(UPGRADE_FROM_RELEASE))
+
+UPGRADE_FROM_RELEASE = old="$(or $(OLD_APUS),$$(Tests/System/Compatibility/build-release.sh))" && \
+	Tests/Checker/upgrade.py --from-release "$$old" $(PROGRAMS)/apus
+UPGRADE_TO_PATCHED = Tests/System/Compatibility/build-next.sh $(SWIFT) build $(RELEASE) --product apus && \
 	Tests/Checker/upgrade.py $(PROGRAMS)/apus .build-next/.build/release/apus
 
 endurance: deps ## run three nodes for an hour under load, faults and splits [ARGS="--minutes 10"]

@@ -1,9 +1,11 @@
 #!/usr/bin/env -S python3 -B
 """Upgrades three nodes under load, rolls one back, upgrades it again and finalizes.
 
-`make upgrade-test` builds the two programs. The next one is this checkout with
-Tests/System/Compatibility/next-version.patch, which adds a cluster version with one more link field
-and one more command. With --from-release, the programs are the last release and this checkout.
+With --from-release, the programs are the last release and this checkout, as in `make upgrade-test`. If both have the
+same cluster version, finalizing must change nothing, and a rollback must still work afterwards.
+
+Otherwise they are this checkout without and with Tests/System/Compatibility/next-version.patch, which adds a cluster
+version with one more link field and one more command. `make upgrade-test PATCHED=1` builds those.
 
 The run fails if an acknowledged message is lost or reordered, or if a client of a running node is disconnected.
 """
@@ -51,6 +53,8 @@ def start(node, program):
 
 
 def install(cluster, node, program, how=signal.SIGTERM):
+    # A restart resets the counter.
+    expect_no_damaged_frames(cluster)
     before = WatchedPair.connections.copy()
     node.end(how)
     start(node, program)
@@ -88,27 +92,43 @@ def expect_no_finalize(node, newest):
         raise Failure("an incomplete upgrade was finalized")
 
 
+def expect_no_damaged_frames(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        expect(node.metrics()["apus_frames_damaged_total"] == 0, f"node {node.name} could not parse a frame")
+
+
 def upgrade(cluster, current, following, is_patched):
     first, second, third = cluster.nodes
     old = status(first)["activeVersion"]
     install(cluster, first, following)
-    for node in (first, second):
-        expect_no_finalize(node, old)
+    new = max(row["newestVersion"] for row in status(first)["nodes"])
+    adds_version = new > old
+    expect(new == old + 1 or not is_patched, f"the patch must add version {old + 1}, but the newest is {new}")
+    if adds_version:
+        for node in (first, second):
+            expect_no_finalize(node, old)
     install(cluster, second, following)
     install(cluster, third, following)
-    expect(status(first)["canFinalize"], "the upgrade cannot be finalized")
+    expect(status(first)["canFinalize"] == adds_version, f"canFinalize is wrong for versions {old} and {new}")
     expect(not loop_counts(first), "the new command was used before the upgrade was finalized")
     expect_format(cluster, old)
     install(cluster, second, current)
-    expect_no_finalize(first, old)
+    if adds_version:
+        expect_no_finalize(first, old)
     install(cluster, second, following)
-    expect(ctl(third, "cluster finalize")["activeVersion"] == old + 1, "finalize did not raise the version")
-    expect_format(cluster, old + 1)
+    expect(ctl(third, "cluster finalize")["activeVersion"] == new, f"version {new} is not active after finalize")
+    expect_format(cluster, new)
     for node in cluster.nodes:
         if is_patched:
             await_that(lambda node=node: loop_counts(node), "the new link field and command are used")
-        expect(node.metrics()["apus_frames_damaged_total"] == 0, f"node {node.name} could not parse a frame")
-    print(f"finalized: cluster version {old + 1} is active")
+    expect_no_damaged_frames(cluster)
+    print(f"finalized: cluster version {new} is active")
+    if adds_version:
+        refuse_old_release(cluster, current, following)
+    else:
+        for node in cluster.nodes:
+            install(cluster, node, current)
+        expect_no_damaged_frames(cluster)
 
 
 def refuse_old_release(cluster, current, following):
@@ -138,7 +158,6 @@ def check(work, current, following, is_patched):
                 load.enter_context(Traffic(pairs, interval=0.1))
         try:
             upgrade(cluster, current, following, is_patched)
-            refuse_old_release(cluster, current, following)
         except Exception:
             for node in cluster.made:
                 print(f"--- the log of node {node.name} ends with:", *node.log.splitlines()[-15:], sep="\n")
@@ -147,8 +166,8 @@ def check(work, current, following, is_patched):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("current", type=pathlib.Path, help="the apus program of this checkout")
-    parser.add_argument("next", type=pathlib.Path, help="the apus program with the next cluster version")
+    parser.add_argument("current", type=pathlib.Path, help="the apus program to upgrade from")
+    parser.add_argument("next", type=pathlib.Path, help="the apus program to upgrade to")
     parser.add_argument("--from-release", action="store_true", help="the next program lacks next-version.patch")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="apus-upgrade-") as folder:
