@@ -178,15 +178,7 @@ var targets: [Target] = [
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
     tests("SinksTests", ["Base", "Policy", "Sinks"]),
     tests("TestKitTests", ["TestKit"]),
-    .target(
-        name: "Checker", path: "Tests/Checker",
-        exclude: [
-            "Run", "README.md", "record.py", "cluster.py", "anynode.py", "failover.py",
-            "network.py", "wire.py", "nodes.py", "faults.py", "load.py", "relay.py", "wallclock.c",
-            "badinput.py", "elections.py", "soak.py", "costs.py", "elastic.py", "upgrade.py",
-            "endurance.py", "partitions.py", "presence.py",
-        ],
-        swiftSettings: swiftSettings),
+    .target(name: "Checker", path: "Tests/Checker/Library", swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),
     tool("check-history", path: "Tests/Checker/Run", ["Checker"]),
     tests("MicroTests", ["TestKit", "CMallocCount", "apus-bench"]),
