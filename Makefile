@@ -63,6 +63,7 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	@Packaging/install-deps.sh --lint
 	$(SWIFT) format lint --strict --parallel --recursive $(SWIFT_FILES)
 	Packaging/lint-scripts.sh
+	Tests/Mutants/run.sh --check
 	Packaging/embed-console.sh --check
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
 	tsc --project $(CONSOLE_FILES)

@@ -1,13 +1,15 @@
 # Puts every mutation of the list into a copy of the tree, asleep: each waits for its number in
-# APUS_MUTANT. Writes one line per mutant (number, tests, seeds, title) to standard output.
+# APUS_MUTANT. Writes one line per mutant (number, tests, may hang, title) to standard output.
 #
 #   perl instrument.pl LIST TREE
+#   perl instrument.pl --check LIST TREE    only checks that every mutation applies
 #
 # Two mutations may replace the very same text; any other overlap, and a text that does not occur
 # exactly once, is an error.
 use strict;
 use warnings;
 
+my $isCheck = $ARGV[0] eq '--check' && shift;
 my ($list, $tree) = @ARGV;
 my (@mutants, $current);
 open my $in, '<', $list or die "$list: $!\n";
@@ -15,10 +17,11 @@ while (my $line = <$in>) {
     chomp $line;
     next if $line =~ /^#/ || $line eq '';
     if ($line =~ /^== (.+)$/) {
-        $current = { title => $1, old => [], new => [], line => $. };
+        $current = { title => $1, old => [], new => [], hangs => 0, line => $. };
         push @mutants, $current;
     } elsif ($line =~ /^in (\S+)$/) { $current->{file} = $1 }
     elsif ($line =~ /^by (.+)$/) { $current->{by} = $1 }
+    elsif ($line =~ /^hangs \S/) { $current->{hangs} = 1 }
     elsif ($line =~ /^< ?(.*)$/) { push @{ $current->{old} }, $1 }
     elsif ($line =~ /^> ?(.*)$/) { push @{ $current->{new} }, $1 }
     else { die "$list:$.: what is this?\n" }
@@ -75,11 +78,13 @@ for my $file (sort keys %byFile) {
         substr($text, $start, $place->{end} - $start) = $put;
         $end = $start;
     }
+    next if $isCheck;
     $text = "import Base\n$text" unless $text =~ /^import Base$/m || $file =~ m{^Sources/Base/};
     open my $out, '>', "$tree/$file" or die "$file: $!\n";
     print $out $text;
 }
 exit 1 if $failures;
+if ($isCheck) { print "all ", scalar @mutants, " mutants apply\n"; exit 0 }
 
 open my $switch, '>', "$tree/Sources/Base/Mutation.swift" or die $!;
 print $switch <<'SWIFT';
@@ -89,4 +94,4 @@ public let chosenMutant: UInt32 = getenv("APUS_MUTANT").flatMap { UInt32(String(
 
 public func isMutated(_ number: UInt32) -> Bool { chosenMutant == number }
 SWIFT
-print join("\t", @$_{qw(number by title)}), "\n" for @mutants;
+print join("\t", @$_{qw(number by hangs title)}), "\n" for @mutants;

@@ -3,16 +3,29 @@
 #
 #   Tests/Mutants/run.sh              all of them
 #   Tests/Mutants/run.sh codec …      those whose title begins with one of the words
+#   Tests/Mutants/run.sh --share 3/7  the third of seven shares; a mutant's title decides its share
+#   Tests/Mutants/run.sh --check      builds nothing, and only checks that all of them apply
 #
 # Works on a copy of the tracked files. All mutations are compiled into it at once, each behind a
 # test for its number, so that one build serves many; a run wakes one of them (instrument.pl).
 # The build is a release build of the modules up to Broker, so the tests run as in `make test`.
 # Each processor runs one mutant at a time. Those that simulations notice come last.
 # Ends with status 1 if a mutant survives, no longer applies or does not build.
+# A timeout is a failure too, unless the list says that the mutant hangs.
 # APUS_MUTANTS_DIR keeps the copy (and its build) for the next run.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 list=Tests/Mutants/mutants
+[ "${1:-}" != --check ] || exec perl Tests/Mutants/instrument.pl --check "$list" .
+share=1 shares=1
+if [ "${1:-}" = --share ]; then
+    IFS=/ read -r share shares <<<"${2:-}"
+    if ! [[ ${2:-} =~ ^[1-9][0-9]*/[1-9][0-9]*$ ]] || ((share > shares)); then
+        echo "--share needs a share and the number of shares, such as 3/7" >&2
+        exit 2
+    fi
+    shift 2
+fi
 copy="${APUS_MUTANTS_DIR:-$(mktemp -d)}"
 [ -n "${APUS_MUTANTS_DIR:-}" ] || trap 'rm -rf "$copy"' EXIT
 limit=180 # seconds for the tests of one mutant: an endless loop is noticed too
@@ -59,13 +72,14 @@ try() { # log by
     local log=$1 arguments=() word tests
     shift
     if [[ $1 = simulate* ]]; then
-        (cd "$copy/tree" && exec timeout "$simulation_limit" .build/release/"$@") >"$log" 2>&1
+        (cd "$copy/tree" && LC_ALL=C exec timeout --verbose --kill-after 1 "$simulation_limit" \
+            .build/release/"$@") >"$log" 2>&1
         return
     fi
     for word in "$@"; do arguments+=(--filter "$word"); done
     : >"$log"
-    (cd "$copy/tree" && exec timeout --kill-after 1 "$limit" .build/release/apusPackageTests.xctest \
-        --testing-library swift-testing "${arguments[@]}") >>"$log" 2>&1 &
+    (cd "$copy/tree" && LC_ALL=C exec timeout --verbose --kill-after 1 "$limit" \
+        .build/release/apusPackageTests.xctest --testing-library swift-testing "${arguments[@]}") >>"$log" 2>&1 &
     tests=$!
     # The first failure decides. The remaining tests might each wait for a timeout.
     while kill -0 "$tests" 2>/dev/null; do
@@ -89,16 +103,20 @@ try_unmutated() { # by
 }
 
 try_mutant() { # a line of the list
-    local number by title verdict=untried start=$SECONDS
-    IFS=$'\t' read -r number by title <<<"$1"
+    local number by hangs title verdict=untried start=$SECONDS
+    IFS=$'\t' read -r number by hangs title <<<"$1"
     if ! grep -qFx "$by" "$copy/broken"; then
         # shellcheck disable=SC2086
         APUS_MUTANT=$number try "$copy/logs/$number" $by 2>/dev/null
         case $? in
         0) verdict=SURVIVED ;;
-        124) verdict=hangs ;;
         *) verdict=caught ;;
         esac
+        # The status cannot tell: it is 137, as for a crash, if the program ignored SIGTERM.
+        if grep -q 'timeout: sending signal' "$copy/logs/$number" &&
+            ! grep -q 'recorded an issue' "$copy/logs/$number"; then
+            if [ "$hangs" = 1 ]; then verdict=hangs; else verdict=TIMEOUT; fi
+        fi
     fi
     printf '%-9s %4d s  %s\n' "$verdict" $((SECONDS - start)) "$title" | tee -a "$copy/verdicts"
 }
@@ -113,8 +131,9 @@ stage() { # list
     for_each_line try_mutant <"$1"
 }
 
-while IFS=$'\t' read -r number by title; do
-    is_wanted "$title" && printf '%s\t%s\t%s\n' "$number" "$by" "$title"
+while IFS=$'\t' read -r number by hangs title; do
+    ((number % shares == share - 1)) || continue
+    is_wanted "$title" && printf '%s\t%s\t%s\t%s\n' "$number" "$by" "$hangs" "$title"
 done <"$copy/mutants" >"$copy/wanted"
 grep -vP '^\d+\tsimulate' "$copy/wanted" >"$copy/tested"
 grep -P '^\d+\tsimulate' "$copy/wanted" >"$copy/simulated"
