@@ -1,44 +1,64 @@
-"""Remembers which steps of a run have passed, so that `--resume` can leave them out."""
+"""Keeps the latest result of each step with its commit, for `--resume`, `--results` and the rerun of failures."""
 
-import hashlib
+import dataclasses
 import json
 import subprocess
 from pathlib import Path
 
-from runner import Result
+
+def current_commit(root: Path) -> str:
+    """The commit of a checkout, with `+edits` if its files differ from it."""
+    def git(*arguments: str) -> str:
+        return subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True).stdout.strip()
+
+    commit = git("rev-parse", "--short=8", "HEAD") or "unknown"
+    return commit + ("+edits" if git("--no-optional-locks", "status", "--porcelain") else "")
 
 
-def source_state(root: Path) -> str:
-    """A digest of every file that git does not ignore. It is empty outside a git checkout."""
-    listed = subprocess.run(["git", "ls-files", "-z", "-co", "--exclude-standard"], cwd=root, capture_output=True)
-    digest = hashlib.sha256()
-    for name in sorted(listed.stdout.decode().split("\0")):
-        if (root / name).is_file():
-            digest.update(name.encode() + hashlib.sha256((root / name).read_bytes()).digest())
-    return "" if listed.returncode else digest.hexdigest()
+@dataclasses.dataclass(frozen=True)
+class Record:
+    """One result of a step. `problem` is empty if the step passed."""
+
+    commit: str
+    seed: int
+    seconds: float
+    problem: str
 
 
 class Progress:
-    """The first seed of a run and its passed steps. They count only for the sources with which they ran."""
+    """The saved state of one suite. `seed`, `night` and `passed` describe the current run; `latest` outlives it."""
 
-    def __init__(self, file: Path, sources: str, seed: int) -> None:
-        self.file, self.sources, self.seed = file, sources, seed
+    def __init__(self, file: Path, seed: int, night: str) -> None:
+        self.file = file
+        self.latest: dict[str, Record] = {}
+        self.begin(seed, night)
+
+    def begin(self, seed: int, night: str) -> None:
+        self.seed = seed
+        self.night = night
         self.passed: set[str] = set()
 
     def load(self) -> bool:
-        """Takes over the saved run. Returns false if there is none of the same sources."""
+        """Takes over the saved state. Returns false if there is none."""
         try:
             saved = json.loads(self.file.read_text())
-            if not self.sources or saved["sources"] != self.sources:
-                return False
-            self.seed, self.passed = int(saved["seed"]), set(saved["passed"])
+            self.latest = {name: Record(**fields) for name, fields in saved["latest"].items()}
+            self.begin(int(saved["seed"]), saved["night"])
+            self.passed = set(saved["passed"])
         except (OSError, ValueError, KeyError, TypeError):
             return False
         return True
 
-    def record(self, result: Result) -> None:
-        (self.passed.discard if result.problem else self.passed.add)(result.step.name)
+    def failures(self) -> dict[str, int]:
+        """The steps that failed or could not run, with their seeds."""
+        return {name: record.seed for name, record in self.latest.items() if record.problem}
+
+    def record(self, name: str, record: Record) -> None:
+        self.latest[name] = record
+        (self.passed.discard if record.problem else self.passed.add)(name)
+        latest = {name: dataclasses.asdict(one) for name, one in self.latest.items()}
+        state = {"seed": self.seed, "night": self.night, "passed": sorted(self.passed), "latest": latest}
         self.file.parent.mkdir(parents=True, exist_ok=True)
         draft = self.file.with_suffix(".new")
-        draft.write_text(json.dumps({"sources": self.sources, "seed": self.seed, "passed": sorted(self.passed)}))
+        draft.write_text(json.dumps(state, indent=1))
         draft.replace(self.file)

@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import math
 import os
 import signal
 import sys
@@ -180,12 +181,15 @@ class Runner:
     def stop(self, _number: int, _frame: FrameType | None) -> None:
         self.is_stopped = True
 
-    def run(self) -> list[Result]:
-        """Returns a result for every step, in the order of the list."""
+    def run(self, minutes: float = math.inf) -> list[Result]:
+        """Returns a result for every step, in the order of the list. After `minutes`, the unfinished steps fail."""
         order = [step.name for step in self.waiting]
         for number in STOP_SIGNALS:
             signal.signal(number, self.stop)
         while self.waiting or self.running:
+            if self.elapsed > minutes * 60 and not self.is_stopped:
+                self.say(f"FAILED: the run has reached its limit of {minutes:g} minutes")
+                self.is_stopped = True
             count = len(self.waiting)
             for step in list(self.waiting):
                 self.consider(step)
@@ -207,6 +211,7 @@ class Runner:
         if self.is_stopped or failed:
             reason = "the run was interrupted" if self.is_stopped else f"it needs {failed[0]}"
             self.results[step.name] = Result(step, f"not run: {reason}")
+            self.on_result(self.results[step.name])
         elif is_due and has_room:
             self.start(step)
         else:

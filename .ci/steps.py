@@ -7,21 +7,26 @@
     .ci/run --only soak             this step alone, with the programs of the last run
     .ci/nightly --resume            the steps that have not passed yet, with the same seeds
     .ci/nightly --seed N fuzz-all   a step with the seeds of an earlier night
+    .ci/nightly --night all         the checks of a whole week, without the limit of two hours
+    .ci/nightly --results           the latest result of each step, with its commit
 
-`.ci/nightly` runs the long checks: simulators with new seeds, fuzzers, sanitizers, mutants and fault tests.
+`.ci/nightly` runs the simulators with new seeds, and a seventh of the mutants and of the other long checks.
+`.ci/release` runs the slowest checks. Both begin with the steps that failed last time.
 Each step's output is printed when the step ends. While it runs, the output is in .build-ci/logs.
 """
 
 import argparse
 import datetime
+import math
 import os
 import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import long_checks
 import skips
-from progress import Progress, source_state
+from progress import Progress, Record, current_commit
 from runner import Lane, Result, Runner, Step, clock
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -32,6 +37,7 @@ PROGRAMS = ".build-ci/programs"
 NARROWING_VARIABLES = [
     "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
     "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS", "TESTS", "SEED", "SEEDS", "NODES", "EACH",
+    "MINUTES", "PARTS", "PATCHED", "CHECKS",
 ]
 
 # The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.
@@ -42,7 +48,7 @@ BACKGROUND = Lane("background", width=2, niceness=19)
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)
 
-FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED)\b|BROKEN|SURVIVED")
+FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED)\b|BROKEN|SURVIVED|^TIMEOUT ")
 SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
 EXCERPT_LINES = 20
 
@@ -101,24 +107,20 @@ def first_seed(day: datetime.date) -> int:
     return int(f"{day:%y%m%d}") * 10_000
 
 
-def nightly_steps(seed: int) -> list[Step]:
+def long_steps(checks: Sequence[long_checks.Check], seed: int, failures: dict[str, int]) -> list[Step]:
     """One step at a time: several of them measure time or memory, and most need SwiftPM."""
-    minutes = {
-        f"simulate-sessions SEED={seed} COUNT=500": 60, f"simulate-cluster SEED={seed} SEEDS=300": 180,
-        f"simulate-ranges SEED={seed} COUNT=200": 60, f"simulate-groups SEED={seed} COUNT=1000": 60,
-        f"simulate-gossip SEED={seed} COUNT=100": 60, f"fuzz-all SEED={seed}": 60, "fuzz-api": 60, "sanitize": 360,
-        f"cluster-test SEEDS={seed}": 60, "bad-input": 30, "clients": 30,
-        "conformance": 90, "console-test": 30, "monitoring": 30, "repair-test": 15, "crashes": 30, "power-cuts": 30,
-        "cluster-soak": 30, "packaging-test": 120, "install-test SUITE=trixie": 90, "embedding": 90,
-        "upgrade-test": 90, "partitions": 20, "presence": 15, "connector-outages": 15, "debug-seeds": 60,
-        "slow-examples": 20, "fleet": 30, "rebalance-test": 20, "turns": 30, "rollout": 30, "real-destinations": 15,
-        f"rehearsal SEED={seed} ARGS=--compact": 30, "mutants": 360,
-    }
-    return [
-        setup("cluster", "mosquitto"),
-        Step("build", "make build", SERIAL, 60, needs=["setup"]),
-        *(Step(words.split()[0], f"make {words}", SERIAL, limit, needs=["build"]) for words, limit in minutes.items()),
-    ]
+    steps = [setup("cluster", "mosquitto"), Step("build", "make build", SERIAL, 60, needs=["setup"])]
+    for check in checks:
+        arguments = check.arguments.format(seed=failures.get(check.name, seed))
+        steps.append(Step(check.name, f"make {arguments}", SERIAL, check.limit, needs=["build"]))
+    return steps
+
+
+def suite_steps(suite: str, night: str, seed: int, failures: dict[str, int]) -> list[Step]:
+    if suite == "run":
+        return ci_steps()
+    checks = long_checks.NIGHTLY if suite == "nightly" else long_checks.RELEASE
+    return long_steps(long_checks.plan(checks, night, failures), seed, failures)
 
 
 def select(steps: Sequence[Step], names: Sequence[str], with_needs: bool) -> list[Step]:
@@ -164,45 +166,95 @@ def report(results: Sequence[Result], seconds: float) -> list[str]:
     return text + summary[-1:]
 
 
-def main() -> int:
-    suite = sys.argv[1]
+def saved_result(name: str, progress: Progress) -> str:
+    if record := progress.latest.get(name):
+        return f"{name:<38}{record.commit:<16} {clock(record.seconds):>7}  {record.problem or 'passed'}"
+    return f"{name:<38}no result"
+
+
+def remaining(steps: Sequence[Step], progress: Progress) -> list[Step]:
+    """The steps that have not passed. The builds that they need run again, because the sources may have changed."""
+    names = [step.name for step in steps if step.name not in progress.passed]
+    left = select(steps, names, with_needs=True) if names else []
+    if earlier := [saved_result(step.name, progress) for step in steps if step not in left]:
+        print("Passed earlier:", *earlier, sep="\n")
+    return left
+
+
+def run(steps: Sequence[Step], seeds: dict[str, int], progress: Progress, minutes: float) -> int:
+    os.chdir(ROOT)
+    for name in NARROWING_VARIABLES:
+        os.environ.pop(name, None)
+    os.environ.update(CI="true", PWD=str(ROOT), PYTHONUNBUFFERED="1")
+    first_commit = current_commit(ROOT)
+
+    def record(result: Result) -> None:
+        # If the checkout changed during the run, the step may have seen either state.
+        commit = current_commit(ROOT)
+        commits = commit if commit == first_commit else f"{first_commit}..{commit}"
+        progress.record(result.step.name, Record(commits, seeds[result.step.name], result.seconds, result.problem))
+
+    runner = Runner(steps, LOGS, record)
+    results = runner.run(minutes)
+    print("\n".join(report(results, runner.elapsed)))
+    return 1 if any(one.problem for one in results) else 0
+
+
+def argument_parser(suite: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         f".ci/{suite}", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("steps", nargs="*", metavar="STEP")
     parser.add_argument("--only", action="store_true", help="do not run the steps that the named ones need")
     parser.add_argument("--list", action="store_true", help="print the steps instead of running them")
-    parser.add_argument("--resume", action="store_true", help="leave out the steps that passed with the same sources")
-    parser.add_argument("--seed", type=int, help="the first seed of the nightly steps; by default it follows the date")
-    arguments = parser.parse_args(sys.argv[2:])
-    if arguments.seed is not None and (arguments.resume or not 0 < arguments.seed < 1 << 62):
-        parser.error("--seed needs a number from 1 to 2^62, and cannot be combined with --resume")
-    seed = arguments.seed or first_seed(datetime.date.today())
-    progress = Progress(LOGS.parent / f"{suite}.json", source_state(ROOT), seed)
-    # A run of single steps adds to the saved run, and a whole run replaces it.
-    if (arguments.resume or arguments.steps) and not progress.load() and arguments.resume:
-        print("There is no earlier run of these sources, so every step runs.")
-    seed = progress.seed if arguments.resume else seed
+    parser.add_argument("--results", action="store_true", help="print the saved results; fails unless all passed")
+    parser.add_argument("--resume", action="store_true", help="leave out the steps that passed in the last run")
+    parser.add_argument("--seed", type=int, help="the first seed of the long checks; by default it follows the date")
+    parser.add_argument("--night", choices=[*map(str, long_checks.NIGHTS), "all"],
+                        help="which nightly checks to run; by default today's, and 1 is Monday")
+    return parser
+
+
+def main(suite: str, words: Sequence[str]) -> int:
+    parser = argument_parser(suite)
+    arguments = parser.parse_args(words)
+    if arguments.seed is not None and not 0 < arguments.seed < 1 << 62:
+        parser.error("--seed needs a number from 1 to 2^62")
+    if arguments.resume and (arguments.seed or arguments.night):
+        parser.error("--resume continues the last run, and cannot be combined with --seed or --night")
+    today = datetime.date.today()
+    seed = arguments.seed or first_seed(today)
+    night = arguments.night or str(today.isoweekday())
+    progress = Progress(LOGS.parent / f"{suite}.json", seed, night)
+    if not progress.load() and arguments.resume:
+        print("There is no earlier run, so every step runs.")
+    if arguments.resume:
+        seed = progress.seed
+        night = progress.night
+    if arguments.steps or arguments.results:
+        night = "all"
+    elif not arguments.resume:
+        # A run of single steps adds to the saved run, and a whole run replaces it.
+        progress.begin(seed, night)
+    # A failed step keeps its seed, unless the caller names both.
+    failures = {} if arguments.steps and arguments.seed else progress.failures()
     try:
-        steps = select(ci_steps() if suite == "run" else nightly_steps(seed), arguments.steps, not arguments.only)
+        steps = select(suite_steps(suite, night, seed, failures), arguments.steps, not arguments.only)
     except ValueError as error:
         parser.error(str(error))
-    if arguments.resume and progress.passed:
-        print(f"Passed earlier: {', '.join(sorted(progress.passed))}")
-        steps = [step for step in steps if step.name not in progress.passed]
+    if arguments.results:
+        print("\n".join(saved_result(step.name, progress) for step in steps))
+        passed = progress.latest.keys() - progress.failures().keys()
+        return 0 if all(step.name in passed for step in steps) else 1
+    if arguments.resume:
+        steps = remaining(steps, progress)
     if arguments.list:
         print("\n".join(f"{step.name:<38}{step.command}" for step in steps))
         return 0
-    os.chdir(ROOT)
-    for name in NARROWING_VARIABLES:
-        os.environ.pop(name, None)
-    os.environ.update(CI="true", PWD=str(ROOT), PYTHONUNBUFFERED="1")
-    if suite == "nightly":
+    if suite != "run":
         print(f"First seed: {seed}")
-    runner = Runner(steps, LOGS, progress.record)
-    results = runner.run()
-    print("\n".join(report(results, runner.elapsed)))
-    return 1 if any(one.problem for one in results) else 0
+    minutes = long_checks.NIGHT_MINUTES_MAX if suite == "nightly" and night != "all" else math.inf
+    return run(steps, {step.name: failures.get(step.name, seed) for step in steps}, progress, minutes)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1], sys.argv[2:]))

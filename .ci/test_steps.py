@@ -9,7 +9,6 @@ from pathlib import Path
 
 import skips
 import steps
-from progress import Progress
 from runner import STOP_SIGNALS, Lane, Result, Runner, Step
 
 WIDE = Lane("wide", width=4)
@@ -45,17 +44,6 @@ class RunnerTests(unittest.TestCase):
             Step("test", f"echo {allowed}", WIDE, 5), Step("soak", f"echo {allowed}", WIDE, 5),
             Step("sanitize", f"echo {allowed}; echo skipped: no root", WIDE, 5))
         self.assertEqual(problems, ["", f"unexpected skip: {allowed}", "unexpected skip: skipped: no root"])
-
-    def test_passed_steps_and_the_seed_are_remembered_for_the_same_sources(self) -> None:
-        file = self.folder / "progress.json"
-        listed = [Step("a", "true", WIDE, 5), Step("b", "false", WIDE, 5), Step("c", "true", WIDE, 5, needs=["b"])]
-        with contextlib.redirect_stdout(io.StringIO()):
-            Runner(listed, self.folder, Progress(file, "sources", 7).record).run()
-        resumed = Progress(file, "sources", 8)
-        self.assertEqual((resumed.load(), resumed.passed, resumed.seed), (True, {"a"}, 7))
-        self.assertFalse(Progress(file, "edited", 8).load())
-        file.write_text("[")
-        self.assertFalse(resumed.load())
 
     def test_a_step_ends_at_its_time_limit(self) -> None:
         self.assertEqual(self.problems(Step("a", "sleep 600", WIDE, 0.001)), ["not finished within 0.001 minutes"])
@@ -105,7 +93,7 @@ class ReportTests(unittest.TestCase):
         self.assertEqual(report[-2:], ["FAILED: soak. The next line counts only the Swift tests.", summary])
 
     def test_every_predecessor_is_listed_before_its_step(self) -> None:
-        for listed in [steps.ci_steps(), steps.nightly_steps(1)]:
+        for listed in [steps.suite_steps(suite, "all", 1, {}) for suite in ["run", "nightly", "release"]]:
             for index, step in enumerate(listed):
                 self.assertLessEqual({*step.needs, *step.after}, {one.name for one in listed[:index]})
 

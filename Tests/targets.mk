@@ -198,9 +198,13 @@ interface: deps ## list the interface of a release for the tests of later releas
 
 ##@ Benchmarks
 
-bench-check: ## fail if an operation costs more than its ceiling of instructions, wake-ups or system calls
-	$(MAKE) bench-instructions
-	$(MAKE) bench-wakeups
+BENCH_instructions = $(MAKE) bench-instructions
+BENCH_wakeups = $(MAKE) bench-wakeups
+BENCH_growth = $(MAKE) build-apus && python3 -B Tests/System/EndToEnd/measure_growth.py
+
+bench-check: ## fail if an operation exceeds its ceilings, or slows beside idle connections [PARTS="instructions wakeups growth"]
+	$(foreach part,$(or $(PARTS),instructions wakeups growth),\
+		$(or $(BENCH_$(part)),$(error bench-check has no part '$(part)')) &&) true
 
 bench-instructions: ## the part of bench-check that may run beside other work
 	@Packaging/install-deps.sh --bench
@@ -262,6 +266,10 @@ elections: deps ## count needless elections of three nodes for an hour [ARGS="--
 
 ##@ Simulations
 
+# $(call seeds,PROGRAM,FIRST COUNT,FURTHER ARGUMENTS). With MINUTES, seeds run on every core for that time instead.
+seeds = $(if $(MINUTES),python3 -B .ci/seeds.py --minutes $(MINUTES) --first $(or $(SEED),1) \
+	--unfinished .build-ci/seeds/$@$(3) $(1) {} 1,$(1) $(2)) $(3)
+
 digests: deps ## print the digest of each simulated seed, to check a refactoring [SINGLE=200] [CLUSTER=100]
 	@$(call build,simulate) >&2
 	@Tests/Simulation/digests.sh $(PROGRAMS)/simulate $(or $(SINGLE),200) $(or $(CLUSTER),100)
@@ -273,13 +281,13 @@ debug-seeds: deps ## simulate a few seeds in a debug build, which checks for ove
 	.build-debug/debug/simulate cluster 1 1 3 3000
 	.build-debug/debug/simulate outages 1 3
 
-simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n] [COUNT=n]
+simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n] [COUNT=n or MINUTES=n]
 	$(call build,simulate)
-	$(PROGRAMS)/simulate $(SEED) $(COUNT)
+	$(call seeds,$(PROGRAMS)/simulate,$(SEED) $(COUNT))
 
-simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n] [SEED=first]
+simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n or MINUTES=n] [SEED=first]
 	$(call build,simulate)
-	Tests/Simulation/cluster.sh $(PROGRAMS)/simulate $(or $(SEED),1) $(or $(SEEDS),20)
+	$(call seeds,Tests/Simulation/cluster.sh $(PROGRAMS)/simulate,$(or $(SEED),1) $(or $(SEEDS),20))
 
 # `simulate-ranges` on 3 and on 5 nodes. It is not listed, because it does not run the program `simulate`.
 simulate: deps
@@ -287,17 +295,17 @@ simulate: deps
 	@run() { $(PROGRAMS)/simulate-ranges $(or $(SEED),1) $(or $(SEEDS),100) $$1; }; \
 	run 3 & three=$$!; run 5; five=$$?; wait $$three && exit $$five
 
-simulate-ranges: deps ## simulate replicated ranges under faults [SEED=n] [COUNT=n] [NODES=n]
+simulate-ranges: deps ## simulate replicated ranges under faults [SEED=n] [COUNT=n or MINUTES=n] [NODES=n]
 	$(call build,simulate-ranges)
-	$(PROGRAMS)/simulate-ranges $(SEED) $(COUNT) $(NODES)
+	$(call seeds,$(PROGRAMS)/simulate-ranges,$(SEED) $(COUNT),$(NODES))
 
-simulate-groups: deps ## simulate single Raft groups [SEED=n] [COUNT=n] [REPLICAS=n]
+simulate-groups: deps ## simulate single Raft groups [SEED=n] [COUNT=n or MINUTES=n] [REPLICAS=n]
 	$(call build,simulate-groups)
-	$(PROGRAMS)/simulate-groups $(SEED) $(COUNT) $(REPLICAS)
+	$(call seeds,$(PROGRAMS)/simulate-groups,$(SEED) $(COUNT),$(REPLICAS))
 
-simulate-gossip: deps ## simulate membership [SEED=n or measure] [COUNT=n] [NODES=n]
+simulate-gossip: deps ## simulate membership [SEED=n or measure] [COUNT=n or MINUTES=n] [NODES=n]
 	$(call build,simulate-gossip)
-	$(PROGRAMS)/simulate-gossip $(SEED) $(COUNT) $(NODES)
+	$(call seeds,$(PROGRAMS)/simulate-gossip,$(SEED) $(COUNT),$(NODES))
 
 simulate-coverage: deps ## report the line coverage of the simulations
 	Tests/Simulation/coverage.sh
