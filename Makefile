@@ -59,10 +59,11 @@ format: ## format the Swift files, and list the console's files in Console.c
 	Packaging/embed-console.sh
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)
 
-lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint and tsc
+lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint and tsc [WORKFLOWS=1 adds actionlint]
 	@Packaging/install-deps.sh --lint
 	$(SWIFT) format lint --strict --parallel --recursive $(SWIFT_FILES)
 	Packaging/lint-scripts.sh
+	$(if $(WORKFLOWS),Packaging/lint-workflows.sh)
 	Tests/Mutants/run.sh --check
 	Packaging/embed-console.sh --check
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)

@@ -37,6 +37,7 @@ def simulator(kind: str, minutes: int) -> Check:
 
 
 NIGHTLY = [
+    Check("lint WORKFLOWS=1", limit=15, planned=2),
     Check("bench-check PARTS=growth", limit=15, planned=3, part="growth"),
     simulator("cluster", 10),
     simulator("sessions", 2),
