@@ -40,7 +40,7 @@ class DeclarationTests(unittest.TestCase):
         self.assertIn("Policy.EventKind | case audit", released)
         self.assertEqual(sorted(released - current), [], "keep these, and add the new form beside them")
         self.assertEqual(
-            declarations.breaking_additions(released, current), [], "see 'Add an event' in CONTRIBUTING.md")
+            declarations.breaking_additions(released, current), [], "see 'Add an event' in CHANGING.md")
 
     def test_only_public_declarations_are_listed(self):
         self.assertEqual(read(SAMPLE), {
