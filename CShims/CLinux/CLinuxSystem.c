@@ -106,6 +106,8 @@ int apus_socket_error(int descriptor) {
     return error;
 }
 
+int apus_shutdown_read(int descriptor) { return checked(shutdown(descriptor, SHUT_RD)); }
+
 int apus_shutdown_write(int descriptor) { return checked(shutdown(descriptor, SHUT_WR)); }
 
 int apus_duplicate(int descriptor) { return checked(fcntl(descriptor, F_DUPFD_CLOEXEC, 0)); }

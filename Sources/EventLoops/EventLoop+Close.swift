@@ -118,13 +118,36 @@ extension EventLoop {
         record.pointee.flags.insert(.tearing)
         timers.cancel(record.pointee.deadline)
         freePending(record)
+        let isConnecting = record.pointee.stage == .connecting
         endPipeline(index)
-        if case .uring(let poller) = poller, record.pointee.operations > 0 {
-            record.pointee.operations += 1
-            poller.cancelAll(record.pointee.descriptor, table.id(of: index))
-        } else {
-            release(index)
-        }
+        guard record.pointee.operations > 0 else { return release(index) }
+        if isConnecting { cancel(.connecting, of: index) }
+        if record.pointee.flags.contains(.sendInFlight) { cancel(.send, of: index) }
+        if record.pointee.flags.contains(.receiveArmed) { stopReceiving(index) }
+    }
+
+    /// io_uring: ends the receive of a connection at a constant cost.
+    ///
+    /// Every idle connection has a receive in the kernel. A cancellation by descriptor searches all
+    /// of them, and one by token a 256th. Shutting the input down ends the receive without a
+    /// search, and leaves a prepared send alone. A receive that finds data may miss the end of the
+    /// input, so it is cancelled when that data is reported.
+    private func stopReceiving(_ index: Int32) {
+        if apus_shutdown_read(table[index].pointee.descriptor) != 0 { cancelArmedReceive(index) }
+    }
+
+    /// io_uring: cancels the connection's receive, unless that has been done.
+    func cancelArmedReceive(_ index: Int32) {
+        let flags = table[index].pointee.flags
+        guard flags.contains(.receiveArmed), !flags.contains(.receiveCancelled) else { return }
+        table[index].pointee.flags.insert(.receiveCancelled)
+        cancel(.connection, of: index)
+    }
+
+    private func cancel(_ request: Poller.Subject, of index: Int32) {
+        guard case .uring(let poller) = poller else { return }
+        table[index].pointee.operations += 1
+        poller.cancel(request, of: table.id(of: index))
     }
 
     /// io_uring: records that one of the connection's requests has completed.
@@ -177,7 +200,8 @@ extension EventLoop {
     private func finish(_ event: PollEvent) {
         switch event {
         case .received(let id, _, _, let isLast):
-            if isLast, table.find(id) != nil { operationEnded(id.index) }
+            guard table.find(id) != nil else { return }
+            if isLast { operationEnded(id.index) } else { cancelArmedReceive(id.index) }
         case .receiveEnded(let id, _), .sent(let id, _), .cancelEnded(let id),
             .connecting(let id), .receivable(let id):
             if table.find(id) != nil { operationEnded(id.index) }

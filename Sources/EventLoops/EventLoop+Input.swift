@@ -114,12 +114,7 @@ extension EventLoop {
     private func cancelReceive(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
     ) {
-        guard case .uring(let poller) = poller, record.pointee.flags.contains(.receiveArmed),
-            record.pointee.flags.isDisjoint(with: [.closing, .receiveCancelled])
-        else { return }
-        record.pointee.flags.insert(.receiveCancelled)
-        record.pointee.operations += 1
-        poller.cancelReceive(id)
+        if !record.pointee.flags.contains(.closing) { cancelArmedReceive(id.index) }
     }
 
     func enlistReady(
@@ -350,7 +345,11 @@ extension EventLoop {
             counters.bytesIn += UInt64(count)
             accept(id.index, poller.buffer(buffer), count)
             poller.returnBuffer(buffer)
-            if isLast { receiveDisarmed(id.index, record) }
+            if isLast {
+                receiveDisarmed(id.index, record)
+            } else if record.pointee.flags.contains(.tearing) {
+                cancelArmedReceive(id.index)
+            }
         } else {
             poller.returnBuffer(buffer)
         }

@@ -2,8 +2,8 @@ import Base
 import CLinux
 
 /// The io_uring poller. It uses multishot receive into provided buffers, sends through the ring,
-/// polls for listeners, one submit-and-wait per turn, and cancellation on close. The ring has a
-/// single issuer and deferred task running, so completions are posted only in this loop's `wait`.
+/// polls for listeners, and one submit-and-wait per turn. The ring has a single issuer and deferred
+/// task running, so completions are posted only in this loop's `wait`.
 ///
 /// ```
 ///   provided buffer:  | headroom 2 KiB | received bytes ... |
@@ -115,25 +115,20 @@ struct UringPoller {
         apus_uring_receive(&state.pointee.uring, descriptor, token)
     }
 
-    /// Reports `receivable` once. The request has the token of a receive, so `cancelReceive`
-    /// cancels it too.
+    /// Reports `receivable` once. The request has the token of a receive, and is cancelled like
+    /// one.
     func awaitInput(_ descriptor: Int32, _ id: ConnectionID) {
         makeRoom()
         let token = Poller.token(.connection, id.rawValue)
         apus_uring_poll_readable(&state.pointee.uring, descriptor, token)
     }
 
-    func cancelReceive(_ id: ConnectionID) {
+    /// Cancels the connection's request of one kind.
+    func cancel(_ request: Poller.Subject, of id: ConnectionID) {
         makeRoom()
         apus_uring_cancel(
-            &state.pointee.uring, Poller.token(.connection, id.rawValue),
+            &state.pointee.uring, Poller.token(request, id.rawValue),
             Poller.token(.cancel, id.rawValue))
-    }
-
-    func cancelAll(_ descriptor: Int32, _ id: ConnectionID) {
-        makeRoom()
-        apus_uring_cancel_all(
-            &state.pointee.uring, descriptor, Poller.token(.cancel, id.rawValue))
     }
 
     func send(_ descriptor: Int32, _ id: ConnectionID, _ bytes: UnsafeRawPointer, _ count: Int) {

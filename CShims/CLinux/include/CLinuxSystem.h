@@ -54,6 +54,7 @@ int apus_local_address(int descriptor, struct sockaddr_storage *address, uint32_
 int apus_peer_address(int descriptor, struct sockaddr_storage *address, uint32_t *size);
 int apus_set_option(int descriptor, int level, int name, int value);
 int apus_socket_error(int descriptor);
+int apus_shutdown_read(int descriptor);
 int apus_shutdown_write(int descriptor);
 int apus_duplicate(int descriptor);
 

@@ -163,12 +163,4 @@ static inline void apus_uring_cancel(
     entry->user_data = token;
 }
 
-// Cancels every request on a descriptor.
-static inline void apus_uring_cancel_all(
-    struct apus_uring *uring, int descriptor, uint64_t token) {
-    struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
-    io_uring_prep_cancel_fd(entry, descriptor, IORING_ASYNC_CANCEL_ALL);
-    entry->user_data = token;
-}
-
 #endif
