@@ -35,9 +35,13 @@ struct YAMLText {
 
     /// Replaces the indentation, and spaces next to YAML's punctuation up to the first quote.
     private static func normalise(_ line: String) -> String {
-        if isBlankOrComment(line) { return "" }
+        if line.trimmed.isEmpty { return "" }
         var result = indentation(line).map { $0 == "\t" ? "    " : " " }.joined()
         var rest = line.trimmed.unicodeScalars[...]
+        // Only the parser knows whether such a line is a comment, or a part of a value.
+        if rest.first == "#" {
+            return result + String(String.UnicodeScalarView(rest.map(printable)))
+        }
         while let scalar = rest.first, scalar != "\"", scalar != "'" {
             rest.removeFirst()
             let previous = result.unicodeScalars.last ?? " "
@@ -48,5 +52,13 @@ struct YAMLText {
             result.unicodeScalars.append(isSeparator ? " " : scalar)
         }
         return result + String(rest)
+    }
+
+    /// A comment may have any bytes, but the parser refuses control characters, and ends a line at
+    /// Unicode's separators.
+    private static func printable(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
+        let isControl = scalar != "\t" && scalar.properties.generalCategory == .control
+        let isRefused = isControl || [0x2028, 0x2029, 0xFFFE, 0xFFFF].contains(scalar.value)
+        return isRefused ? "\u{FFFD}" : scalar
     }
 }

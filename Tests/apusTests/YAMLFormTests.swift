@@ -27,6 +27,20 @@ struct YAMLFormTests {
         }
     }
 
+    @Test(
+        "a line that begins with # is a comment only outside a value",
+        arguments: [
+            ("|\n  # TYPE a\n  a 1\n    #b\n# comment", "# TYPE a\na 1\n  #b\n"),
+            ("|-\n\t#a\n\tb", "#a\nb"), ("\"a\n  #b\"", "a #b"),
+            ("a\n\t# \u{1}\u{85}b: c\u{2028}d: e", "a"),
+        ])
+    func numberSigns(written: String, expected: String) throws {
+        let quoted = expected.replacing("\n", with: "\\n")
+        #expect(
+            try ConfigurationFile.parse("body: " + written, path: "f")
+                == ConfigurationFile.parse("body: \"\(quoted)\"", path: "f"))
+    }
+
     @Test("a merge key copies settings, and the mapping's own settings win")
     func mergeKeys() throws {
         let tenants = try configuration(
