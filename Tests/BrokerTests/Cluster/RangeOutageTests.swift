@@ -126,7 +126,7 @@ struct RangeOutageTests {
         #expect(second.received.map(\.payload) == ["2"])
     }
 
-    @Test("a member gets its QoS 2 lease after an outage that filled the queue of retries")
+    @Test("a lease, a will and a group leave survive an outage that fills the queue of retries")
     func fullRetryQueue() throws {
         let stage = try RigStage(workers: 2) { ($0.rangesPerStore, $0.lateMailPercent) = (1, 90) }
         let workers = stage.rig.rigWorkers.map(\.worker)
@@ -134,6 +134,13 @@ struct RangeOutageTests {
         let leaver = stage.client("leaver", to: 1 - home, expiry: 600)
         let member = stage.client("member", to: 1 - home, expiry: 600)
         let publisher = stage.client("publisher", to: home)
+        let quitter = stage.client("quitter", to: 1 - home)
+        let device = stage.client("device", to: 1 - home, expiry: 600) {
+            $0.will = WillMessage(
+                topic: Array("will".utf8), payload: [33], qos: .atLeastOnce, retain: false)
+        }
+        _ = stage.subscribe(publisher, "will")
+        _ = stage.subscribe(quitter, "$share/h/d")
         leaver.defersAcknowledgements = true
         _ = stage.subscribe(leaver, "$share/g/a", "$share/g/b")
         _ = stage.subscribe(member, "$share/g/c")
@@ -153,11 +160,14 @@ struct RangeOutageTests {
         // Each push adds a final credit, which waits for the leaver's acknowledgements.
         let pushes = (0...WorkerLimits.retriesMax).map { late[$0 % 2] }
         stage.deliver(.groupPush, pushes, from: home, to: 1 - home)
+        device.cut()
+        quitter.leave()
         stage.pass([member], for: .seconds(2))
-        #expect(member.received.isEmpty && workers[1 - home].metrics.retriesLost > 0)
+        #expect(member.received.isEmpty && !workers[1 - home].hasRoomForRetry)
         stage.rig.isolated = []
-        stage.pass([member], for: .seconds(6))
+        stage.pass([member, publisher], for: .seconds(6))
         #expect(member.received.map(\.payload) == ["2"])
+        #expect(publisher.received.map(\.payload) == ["!"])
     }
 
     @Test("a QoS 2 message that returns to its group during a long outage is stored once")

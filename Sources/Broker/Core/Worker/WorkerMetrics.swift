@@ -52,8 +52,6 @@ package struct WorkerMetrics: Sendable {
     package var streamGaps: UInt64 = 0
     /// Messages that were returned to their group because the member's connection ended.
     package var groupReturns: UInt64 = 0
-    /// Retries that were dropped because `retriesMax` retries were already pending.
-    package var retriesLost: UInt64 = 0
     /// Routes whose removal was abandoned. They have no receiver and are removed when the node's
     /// epoch ends.
     package var routesLeftBehind: UInt64 = 0

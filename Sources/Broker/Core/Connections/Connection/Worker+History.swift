@@ -45,7 +45,7 @@ extension Worker {
     /// otherwise the will would never be published and the session would never expire. The inbox
     /// recognizes a duplicate by its owner epoch.
     func departed(_ task: DepartureTask, isDone: Bool) {
-        guard isDone || !isRetried(.departure(task)) else { return }
+        guard isDone else { return retryLater(.departure(task)) }
         task.finishStep()
         depart(task)
     }

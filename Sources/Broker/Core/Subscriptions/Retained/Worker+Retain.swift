@@ -141,7 +141,7 @@ extension Worker {
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
         if task.replacedWill != nil {
             let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
-            if isDue || !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+            if isDue { advanceRetained(task, .ready) } else { retryLater(.replacedWill(task)) }
             return
         }
         task.releaseQuota(&tenants)
@@ -189,7 +189,7 @@ extension Worker {
         let isSent =
             client.canRetryQuery
             && sendQuery(.inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
-        if !isSent, !isRetried(.replacedWill(task)) { advanceRetained(task, .ready) }
+        if !isSent { retryLater(.replacedWill(task)) }
     }
 
     /// Handles a will whose topic has a newer retained message. A will that was held back is

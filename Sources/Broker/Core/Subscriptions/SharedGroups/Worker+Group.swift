@@ -28,6 +28,11 @@ extension Worker {
         if let known = session.pointee.cold?.share?.membership(filter: entry.filter) {
             known.options = options
             known.subscriptionID = task.subscriptionID
+        } else if !hasRoomForRetry {
+            // Each membership ends with a leave that is never dropped. A client that repeats its
+            // SUBSCRIBE during an outage must not pile those up.
+            task.entries[position].code = .implementationSpecificError
+            return
         } else {
             let membership = GroupMembership(
                 session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,

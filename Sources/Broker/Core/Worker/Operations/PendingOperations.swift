@@ -4,8 +4,8 @@ import KV
 /// The proposals and queries that a worker has sent to ranges, and the work that it will retry.
 ///
 /// Owned by one worker. The token that `RangeClient` carries for a request is the index of its
-/// `Operation` here. Bounded by `WorkerLimits.operationsMax` and `WorkerLimits.retriesMax`; work
-/// that must not be lost (`RetriedWork.mustNotBeDropped`) may exceed the second limit.
+/// `Operation` here. Bounded by `WorkerLimits.operationsMax` and `WorkerLimits.retriesMax`;
+/// `Worker.retryLater` says what may exceed the second limit.
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
     private var retries = DelayedList<RetriedWork>(delay: WorkerLimits.retryAfter, kind: .retry)
@@ -54,12 +54,10 @@ struct PendingOperations: ~Copyable {
     /// for messages and wills.
     var hasRoomForOptionalRetry: Bool { retries.count < WorkerLimits.retriesMax / 2 }
 
-    /// Queues work for the retry timer. Returns false if the queue is full.
-    mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) -> Bool
-    {
-        guard retries.count < WorkerLimits.retriesMax || work.mustNotBeDropped else { return false }
+    var hasRoomForRetry: Bool { retries.count < WorkerLimits.retriesMax }
+
+    mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) {
         retries.append(work, &timers, now: now)
-        return true
     }
 
     mutating func takeRetries(_ timers: inout TimerWheel, now: Instant) -> ArraySlice<RetriedWork> {

@@ -30,19 +30,4 @@ enum RetriedWork {
     case leaderCommand(LeaderCommandMessage)
     /// Records in the node registry that other nodes have taken over this node's votes.
     case nodeLeft
-
-    /// Whether the work is retried even beyond `retriesMax`. This applies if the messages have
-    /// already been acknowledged to their publishers, or if the node could otherwise never stop.
-    /// It also applies to the takes, transfers and acknowledgements of leases, which would
-    /// otherwise never end. The members' credit limits their number.
-    var mustNotBeDropped: Bool {
-        if case .take = self { return true }
-        if case .transfer = self { return true }
-        if case .acknowledge = self { return true }
-        if case .returns = self { return true }
-        if case .nodeLeft = self { return true }
-        if case .leaderCommand = self { return true }
-        if case .refusedTransfers = self { return true }
-        return false
-    }
 }

@@ -3,15 +3,19 @@ import Dist
 import Inbox
 
 extension Worker {
-    func retryLater(_ work: RetriedWork) { _ = isRetried(work) }
+    /// Schedules a retry that is never dropped, because it completes something that was promised:
+    /// a will, a lease, a group leave or a stored change. That state bounds the number of such
+    /// retries, so they may exceed `retriesMax`.
+    func retryLater(_ work: RetriedWork) { operations.retryLater(work, &timers, now: now) }
 
-    /// Schedules a retry and returns true. If `retriesMax` retries are already pending, drops work
-    /// that is not `mustNotBeDropped` and returns false.
+    /// Schedules a retry of work that can fail instead. Returns false if the queue is full.
     func isRetried(_ work: RetriedWork) -> Bool {
-        if operations.retryLater(work, &timers, now: now) { return true }
-        metrics.retriesLost &+= 1
-        return false
+        guard hasRoomForRetry else { return false }
+        retryLater(work)
+        return true
     }
+
+    package var hasRoomForRetry: Bool { operations.hasRoomForRetry }
 
     func retryAll() {
         for work in operations.takeRetries(&timers, now: now) {
