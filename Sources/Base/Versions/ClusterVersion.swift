@@ -17,6 +17,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     package static let isolation = ClusterVersion(rawValue: 3)
     /// Marks of QoS 2 last until their messages are done, and queues may outgrow default limits.
     package static let budgets = ClusterVersion(rawValue: 4)
+    /// A stored definition may have fields that 0.6.0 refuses, such as `http.syntax`.
+    package static let definitions = ClusterVersion(rawValue: 5)
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }
