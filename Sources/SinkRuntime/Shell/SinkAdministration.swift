@@ -44,6 +44,9 @@ package struct SinkAdministration {
         throws(SinkError) -> (status: ConnectorStatus, isNew: Bool)
     {
         try channel.require(.isolation, for: "sinks and sources")
+        if case .http(let http)? = definition.sink?.destination, http.namesSyntax {
+            try channel.require(.definitions, for: "sinks with http.syntax")
+        }
         let new = definition.record(number: SecureRandom.uint64() >> 16)
         if let problem = new.problem { throw SinkError(.definitionInvalid, problem) }
         if let sink = definition.sink, sink.source != nil {

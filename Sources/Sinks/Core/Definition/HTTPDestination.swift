@@ -24,6 +24,8 @@ package struct HTTPDestination: Sendable {
     let format: Format
     /// For one message. Nil for the standard JSON object, or the payload with `single`.
     let body: BodyTemplate?
+    /// Whether the definition has the field `syntax`.
+    package let namesSyntax: Bool
     let rows: RowList?
     /// Includes the content type.
     let headers: [(name: String, value: Template)]
@@ -40,29 +42,39 @@ package struct HTTPDestination: Sendable {
             "http",
             [
                 "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
-                "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach",
+                "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach", "syntax",
             ])
         let target = try reader.required("url", example: "https://example.org/in", Self.url)
         (origin, url) = target
         rows = try reader.value("forEach", RowList.init)
         let hasRows = rows != nil
         method = try reader.choice("method", ["POST", "PUT", "PATCH"]) ?? "POST"
+        let syntaxes = BodySyntax.allCases.map(\.rawValue)
+        let syntax = try reader.choice("syntax", syntaxes).flatMap(BodySyntax.init)
+        namesSyntax = syntax != nil
         let isJSON = try reader.value("body") { text throws(DefinitionError) in
-            try Template(text, allowsItems: hasRows).looksLikeJSON
+            if let syntax { return syntax == .json }
+            return try Template(text, allowsItems: hasRows).looksLikeJSON
         }
         let chosen = try reader.choice("format", ["json", "lines", "single"]).flatMap(Format.init)
         let format = chosen ?? (isJSON == false ? .lines : .json)
         self.format = format
+        if namesSyntax, isJSON == nil { throw reader.error("syntax", "needs a body", "add one") }
+        if namesSyntax, syntax != .json, format == .json {
+            throw reader.error("syntax", "does not fit the format json", "use lines or single")
+        }
         let given = try Self.headers(reader.object("headers", nil))
         let type = given.first { $0.name.lowercased() == "content-type" }?.value
-        let standard = try Template(Self.contentType(format, isJSON: isJSON))
+        let standard = try Template(syntax?.contentType ?? Self.contentType(format, isJSON: isJSON))
         headers = type == nil ? given + [("Content-Type", standard)] : given
         body = try reader.value("body") { text throws(DefinitionError) in
             guard !text.trimmed.isEmpty else { throw DefinitionError("is empty", "remove it") }
-            return try BodyTemplate(
-                Template(format == .single ? text : text.trimmed, allowsItems: hasRows), format,
-                type: String(lossy: type?.start ?? []).lowercased(),
-                url: String(lossy: target.1.sample("")).lowercased())
+            let template = try Template(
+                format == .single ? text : text.trimmed, allowsItems: hasRows)
+            let url = String(lossy: target.1.sample("")).lowercased()
+            let type = String(lossy: type?.start ?? []).lowercased()
+            let syntax = syntax ?? .inferred(from: template, format, type: type, url: url)
+            return try BodyTemplate(template, format, syntax, url: url)
         }
         if hasRows, body == nil || format == .single {
             throw reader.error(

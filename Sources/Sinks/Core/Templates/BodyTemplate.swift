@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// The `body` of an HTTP sink, in the syntax that its content type, its URL and its shape imply.
+/// The `body` of an HTTP sink, with the escaping of its syntax.
 struct BodyTemplate: Sendable {
     private enum Form {
         case text(Template)
@@ -16,72 +16,60 @@ struct BodyTemplate: Sendable {
         "s": 1_000_000_000, "second": 1_000_000_000, "m": 60_000_000_000, "h": 3_600_000_000_000,
     ]
 
-    private var form: Form
+    private let form: Form
     private let isLines: Bool
     /// Set if a value could change the structure of the body.
     private(set) var warning: String?
 
-    /// `type` and `url` are in lower case.
-    init(_ template: Template, _ format: HTTPDestination.Format, type: String, url: String)
+    /// `syntax` is nil if it is unknown. `url` is in lower case.
+    init(_ template: Template, _ format: HTTPDestination.Format, _ syntax: BodySyntax?, url: String)
         throws(DefinitionError)
     {
-        (form, isLines) = (.text(template), format == .lines)
+        isLines = format == .lines
         let precision = url.split { $0 == "?" || $0 == "&" }.first { $0.hasPrefix("precision=") }
         let unit = precision.flatMap { Self.units[$0.dropFirst("precision=".count)] } ?? 1
-        let isInflux = url.contains("/write") || url.contains("influx")
-        if format == .json || template.looksLikeJSON || type.contains("json") {
-            form = .text(try template.asJSON(perLine: isLines))
-        } else if template.isSingleField {
-            if isLines {
-                form = .passed(
-                    PassedLines(
-                        placeholder: template.placeholders[0], unit: isInflux ? unit : nil,
-                        isCSV: type.contains("csv")))
-            }
-        } else if let typed = Self.escaping(
-            template, by: isInflux && type.contains("urlencoded") ? "" : type)
-        {
-            form = .text(typed)
-            if isLines, type.contains("xml") || type.contains("urlencoded") {
-                warning = "http.body is one document, but a request has many; set format: single"
-            }
-        } else if Self.isPrometheus(template, type + " " + url) {
-            form = .samples(Self.lines(of: try template.asPrometheus()))
-        } else {
-            if isLines || isInflux {
-                let escaped = try template.asLineProtocol()
-                let lines = Self.lines(of: escaped)
-                let points = lines.compactMap { LineTemplate($0, unit: unit) }
-                form =
-                    points.count == lines.count
-                    ? .points(points) : .text(isLines ? escaped : template)
-            }
-            guard case .text = form, !template.isConstant else { return }
+        if template.isSingleField, syntax != .json, syntax != .text {
+            let lines = PassedLines(
+                placeholder: template.placeholders[0], unit: syntax == .lineProtocol ? unit : nil,
+                isCSV: syntax == .csv)
+            form = isLines ? .passed(lines) : .text(template)
+            return
+        }
+        form = try Self.form(of: template, in: syntax, isLines: isLines, unit: unit)
+        if isLines, syntax == .xml || syntax == .form {
+            warning = "http.body is one document, but a request has many; set format: single"
+        } else if syntax == nil, !template.isConstant {
             warning =
                 "http.body has a syntax that Apus cannot escape, so a value can change its "
-                + "meaning; use JSON, line protocol, or a Content-Type for CSV, TSV, XML, forms "
-                + "or Prometheus"
+                + "meaning; name the syntax in http.syntax, or accept that with syntax: text"
         }
     }
 
-    private static func escaping(_ template: Template, by type: String) -> Template? {
-        if type.contains("csv") { return template.asCSV() }
-        if type.contains("xml") { return template.asXML() }
-        if type.contains("tab-separated") { return template.escaping(.tabSeparated) }
-        return type.contains("urlencoded") ? template.escaping(.query) : nil
-    }
-
-    private static func isPrometheus(_ template: Template, _ hints: String) -> Bool {
-        let start = String(lossy: template.sample("x").prefix { $0.scalar != "\"" }).split(
-            separator: "{")
-        return ["version=0.0.4", "openmetrics", "/import/prometheus", "/metrics/job"].contains {
-            hints.contains($0)
+    private static func form(
+        of template: Template, in syntax: BodySyntax?, isLines: Bool, unit: Int64
+    ) throws(DefinitionError) -> Form {
+        switch syntax {
+        case nil: return .text(isLines ? try template.asLineProtocol() : template)
+        case .text: return .text(isLines ? template.escaping(.wholeLine) : template)
+        case .json: return .text(try template.asJSON(perLine: isLines))
+        case .csv: return .text(template.asCSV())
+        case .tsv: return .text(template.escaping(.tabSeparated))
+        case .xml: return .text(template.asXML())
+        case .form: return .text(template.escaping(.query))
+        case .lineProtocol:
+            if let points = LineTemplate.lines(of: template, unit: unit) { return .points(points) }
+            throw DefinitionError(
+                "is not line protocol", "write it like climate,room=${topic[1]} celsius=${payload}")
+        case .prometheus:
+            guard template.isPrometheus else {
+                throw DefinitionError(
+                    "is not in Prometheus's text format",
+                    #"write it like celsius{room="${topic[1]}"} ${payload}"#)
+            }
+            return .samples(
+                try template.lines.map { line throws(DefinitionError) in try line.asPrometheusLine()
+                })
         }
-            || start.count == 2 && String(start[0]).isWord(orHas: "_:") && start[1].hasSuffix("=")
-    }
-
-    private static func lines(of template: Template) -> [Template] {
-        template.split(\.isLineBreak).filter { !$0.sample("x").isEmpty }
     }
 
     /// Writes one row. With the format `lines`, it ends with a line break, or is empty if it has

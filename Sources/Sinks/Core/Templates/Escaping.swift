@@ -16,9 +16,10 @@ enum Escaping: Sendable {
     case tabSeparated
     /// Text or an attribute's value, and the inside of CDATA.
     case xml, xmlData
-    /// A name in XML or in Prometheus's format, and that format's other places.
-    case identifier, labelValue, sampleValue
+    /// A name in XML or of a label, and the other places in Prometheus's format.
+    case identifier, metricName, labelValue, sampleValue, comment
 
+    private static let specialSamples = ["NaN", "Inf", "+Inf", "-Inf"]
     static let csvDelimiters = Array(",;\t\r\n".utf8)
 
     /// What is wrong with a value that `write` refuses.
@@ -28,9 +29,10 @@ enum Escaping: Sendable {
         case .jsonValue, .jsonString: "is not UTF-8 text; use ${payloadBase64} for binary payloads"
         case .url: "is empty, '.' or '..', which would change the URL's path"
         case .header, .xml, .xmlData: "must be text without control characters"
-        case .csvField, .csvQuoted, .tabSeparated, .labelValue: "must be text"
+        case .csvField, .csvQuoted, .tabSeparated, .labelValue, .comment: "must be text"
         case .csvPart: "has a separator or a quote; put double quotes around the field"
         case .identifier: "must be a name of letters, digits and '_'"
+        case .metricName: "must be a name of letters, digits, '_' and ':'"
         case .sampleValue: "must be a number, true or false"
         case .topicLevel: "must be one topic level, without '/'"
         case .wholeLine, .lineString: "must be text without line breaks"
@@ -80,19 +82,24 @@ enum Escaping: Sendable {
         // InfluxDB's versions disagree about backslashes outside quotes.
         case .lineName:
             !bytes.isEmpty && bytes.passes(.text.strict) && !bytes.contains { $0.scalar == "\\" }
-        case .lineValue, .sampleValue: value.kind == .flag || value.isNumeric
-        case .csvField, .csvQuoted, .tabSeparated, .labelValue: bytes.isText
+        case .lineValue: value.kind == .flag || value.isNumeric
+        case .sampleValue:
+            Self.lineValue.accepts(value, bytes)
+                || Self.specialSamples.contains { $0.utf8.elementsEqual(bytes) }
+        case .csvField, .csvQuoted, .tabSeparated, .labelValue, .comment: bytes.isText
         case .csvPart: bytes.isText && !Self.needsCSVQuotes(bytes)
         case .xml, .xmlData:
             bytes.isText && !bytes.contains { $0 < 0x20 && !"\t\r\n".utf8.contains($0) }
         case .identifier: String(lossy: bytes).isWord(orHas: "_")
+        case .metricName: String(lossy: bytes).isWord(orHas: "_:")
         }
     }
 
     private func write(_ bytes: UnsafeRawBufferPointer, isString: Bool, to writer: inout ByteWriter)
     {
         switch self {
-        case .verbatim, .header, .topicLevel, .wholeLine, .lineValue, .csvPart, .identifier:
+        case .verbatim, .header, .topicLevel, .wholeLine, .lineValue, .csvPart, .identifier,
+            .metricName:
             writer.append(bytes)
         case .csvField where !Self.needsCSVQuotes(bytes): writer.append(bytes)
         case .csvField:
@@ -110,6 +117,7 @@ enum Escaping: Sendable {
             Self.write(bytes, replacing: [">": "]]><![CDATA[>", "]": "]]]><![CDATA["], to: &writer)
         case .labelValue:
             Self.write(bytes, replacing: ["\\": "\\\\", "\"": "\\\"", "\n": "\\n"], to: &writer)
+        case .comment: Self.write(bytes, replacing: ["\\": "\\\\", "\n": "\\n"], to: &writer)
         case .sampleValue where bytes.first?.scalar == "t": writer.append(ascii: "1")
         case .sampleValue where bytes.first?.scalar == "f": writer.append(ascii: "0")
         case .sampleValue: writer.append(bytes)

@@ -17,8 +17,24 @@ struct LineTemplate: Sendable {
     /// The nanoseconds in one unit of the timestamp.
     private let unit: Int64
 
+    /// Nil unless every line of the template is line protocol.
+    static func lines(of template: Template, unit: Int64) -> [LineTemplate]? {
+        guard let lines = try? template.asLineProtocol().lines else { return nil }
+        let points = lines.compactMap { LineTemplate($0, unit: unit) }
+        return points.count == lines.count ? points : nil
+    }
+
+    /// Whether the line has a tag, `fields()`, an integer's suffix or the message's time.
+    var isUnmistakable: Bool {
+        let hasTime = timestamp?.placeholders.contains { $0.source.lowercased().contains("time") }
+        return !tags.isEmpty || hasTime == true
+            || values.contains { Self.isObject($0) || $0.suffix == [UInt8(ascii: "i")] }
+    }
+
+    var hasLiteralFieldNames: Bool { values.allSatisfy { $0.start.contains(UInt8(ascii: "=")) } }
+
     /// `line` has the escaping of line protocol. Nil if it has another structure.
-    init?(_ line: Template, unit: Int64) {
+    private init?(_ line: Template, unit: Int64) {
         var (quoting, spaces) = (Template.Quoting(), 0)
         let sections = line.split { byte in
             let isSpace = quoting.read(byte, allowsQuotes: spaces > 0) && byte.scalar == " "

@@ -138,24 +138,8 @@ extension Template {
         return result
     }
 
-    /// Prometheus's text format: `name{label="value"} 1.5 milliseconds`.
-    func asPrometheus() throws(DefinitionError) -> Template {
-        var (result, quoting) = (self, Quoting())
-        var (isInLabels, isValue) = (false, false)
-        for (index, placeholder) in placeholders.enumerated() {
-            for byte in placeholder.prefix where quoting.read(byte) {
-                if "{}".utf8.contains(byte) { isInLabels = byte.scalar == "{" }
-                if "{} \n".utf8.contains(byte) { isValue = !isInLabels && !byte.isLineBreak }
-            }
-            try quoting.check(before: placeholder)
-            result.placeholders[index].escaping =
-                quoting.isQuoted ? .labelValue : isValue ? .sampleValue : .identifier
-            if isValue, placeholder.expression.field == .time {
-                result.placeholders[index].expression = .field(.timeMilliseconds)
-            }
-        }
-        return result
-    }
+    /// The lines that are not empty.
+    var lines: [Template] { split(\.isLineBreak).filter { !$0.sample("x").isEmpty } }
 
     /// Divides the template at each literal byte for which `isSeparator` holds.
     func split(_ isSeparator: (UInt8) -> Bool) -> [Template] {
