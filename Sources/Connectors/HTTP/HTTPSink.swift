@@ -88,6 +88,10 @@ final class HTTPSink: SinkConnector {
             return bulk.result(rows: rows) {
                 "\(destination.origin) has not stored an item" + client.excerpt(of: $0)
             }
+        // A receiver that is merely unwell does not complain of a message's size.
+        case 413 where rows.count == 1:
+            let reason = ConnectorFailure(.message, start).reason
+            return SendResult(handled: 1, rejections: [.init(offset: 0, reason: reason, .certain)])
         case 400, 409, 413, 422:
             throw ConnectorFailure(.message, start)
         // Otherwise a publisher could block the sink by choosing a topic.

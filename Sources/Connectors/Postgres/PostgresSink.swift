@@ -11,6 +11,8 @@ import Sinks
 /// ```
 /// Nothing outlives the transaction, so a connection pool or a changed table does no harm. If the
 /// server refuses a row, the rows before it are committed without it.
+///
+/// Invariant: the progress row never passes a rejected message before that is a stored dead letter.
 final class PostgresSink: SinkConnector {
     /// A row of the progress table: the last message that was written, and the latest time of all.
     private struct Progress {
@@ -78,9 +80,13 @@ final class PostgresSink: SinkConnector {
         }
     }
 
-    func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
+    func send(_ batch: ArraySlice<SinkMessage>) -> SendResult { send(batch, isDryRun: false) }
+
+    func dryRun(_ batch: ArraySlice<SinkMessage>) -> SendResult { send(batch, isDryRun: true) }
+
+    private func send(_ batch: ArraySlice<SinkMessage>, isDryRun: Bool) -> SendResult {
         do {
-            return try write(batch.prefix(rowsMax), to: open())
+            return try write(batch.prefix(rowsMax), to: open(), isDryRun: isDryRun)
         } catch {
             if error.kind != .message { close() }
             return SendResult(handled: 0, failure: error)
@@ -102,29 +108,35 @@ final class PostgresSink: SinkConnector {
     }
 
     private func write(
-        _ batch: ArraySlice<SinkMessage>, to connection: PostgresConnection, isRetry: Bool = false
+        _ batch: ArraySlice<SinkMessage>, to connection: PostgresConnection, isDryRun: Bool,
+        isRetry: Bool = false
     ) throws(ConnectorFailure) -> SendResult {
         guard let first = batch.first?.id else { return SendResult(handled: 0) }
         let queue = "\(name)-\(first.incarnation)-\(first.partition)"
         let (formats, stored) = try begin(connection, queue: queue)
         var rejections: [SendResult.Rejection] = []
-        var (offsets, rows) = ([Int](), [[[UInt8]?]]())
-        var (handled, bytes, progress) = (0, 0, stored)
+        var offsets: [Int] = []
+        var rows: [[[UInt8]?]] = []
+        var handled = 0
+        var bytes = 0
+        var progress = stored
         for message in batch {
             guard bytes < Self.transactionBytesMax, rows.count < Self.rowLimits.upperBound else {
                 break
             }
-            defer { handled += 1 }
             do {
                 let own = try self.rows(for: message, formats: formats)
-                guard !progress.includes(message.id) else { continue }
-                rows += own
-                offsets += repeatElement(handled, count: own.count)
-                bytes += own.joined().reduce(0) { $0 + ($1?.count ?? 0) }
-                progress.add(message.id)
+                if !rejections.isEmpty, destination.progressTable != nil { break }
+                if !progress.includes(message.id) {
+                    rows += own
+                    offsets += repeatElement(handled, count: own.count)
+                    bytes += own.joined().reduce(0) { $0 + ($1?.count ?? 0) }
+                    progress.add(message.id)
+                }
             } catch {
                 rejections.append(.init(offset: handled, reason: error.reason))
             }
+            handled += 1
         }
         let isGrouped = execute(rows, formats: formats, on: connection)
         if let table = destination.progressTable {
@@ -132,7 +144,7 @@ final class PostgresSink: SinkConnector {
                 "UPDATE \(table) SET sequence = $2, milliseconds = $3 WHERE queue = $1",
                 [queue, "\(progress.sequence)", "\(progress.milliseconds)"])
         }
-        guard let refusal = try commit(connection) else {
+        guard let refusal = try end(connection, isDryRun: isDryRun) else {
             rowsMax = min(rowsMax * 2, Self.rowLimits.upperBound)
             return SendResult(handled: handled, rejections: rejections)
         }
@@ -140,7 +152,7 @@ final class PostgresSink: SinkConnector {
         if isGrouped {
             // Only a statement for each row shows which one is refused.
             rowsMax /= 2
-            return try write(batch, to: connection)
+            return try write(batch, to: connection, isDryRun: isDryRun)
         }
         // A deferred constraint fails at COMMIT, and the caller then finds the row by halving.
         guard refusal.failure.kind != .temporary, refusal.command < offsets.count, !isRetry else {
@@ -148,7 +160,8 @@ final class PostgresSink: SinkConnector {
         }
         let offset = offsets[refusal.command]
         rowsMax = max(offset, Self.rowLimits.lowerBound)
-        let before = try write(batch.prefix(offset), to: connection, isRetry: true)
+        let before = try write(
+            batch.prefix(offset), to: connection, isDryRun: isDryRun, isRetry: true)
         guard before.handled == offset else { return before }
         // Row security or the syntax of a type give the same errors as a missing privilege.
         let evidence: SendResult.Evidence = refusal.failure.kind == .message ? .refused : .doubtful
@@ -159,12 +172,13 @@ final class PostgresSink: SinkConnector {
             ])
     }
 
-    /// Runs the queued commands, and commits if none was refused.
-    private func commit(_ connection: PostgresConnection) throws(ConnectorFailure)
+    /// Runs the queued commands, and ends the transaction if none was refused.
+    private func end(_ connection: PostgresConnection, isDryRun: Bool) throws(ConnectorFailure)
         -> PostgresConnection.Refusal?
     {
         if let refusal = try connection.finish() { return refusal }
-        connection.queue("COMMIT")
+        if isDryRun { connection.queue("SET CONSTRAINTS ALL IMMEDIATE") }
+        connection.queue(isDryRun ? "ROLLBACK" : "COMMIT")
         return try connection.finish().map { .init(command: .max, failure: $0.failure) }
     }
 

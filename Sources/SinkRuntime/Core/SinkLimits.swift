@@ -8,6 +8,11 @@ package enum SinkLimits {
     static let creditBatches = 4
     static let creditMessagesMin = 8_192
     static let creditBytesMin = 2 << 20
+    /// How far a partition reads ahead while its destination refuses all that it has read. A much
+    /// longer burst would fill the dead letters anyway.
+    static let searchBytes = 32 << 20
+    /// The memory of a small waiting message. It turns `searchBytes` into a number of messages.
+    static let searchBytesPerMessage = 512
     /// The default size of a sink that drops its oldest messages, and that of the dead letters.
     static let droppingQueueBytes = 1 << 30
     static let deadLetterBytes = 64 << 20

@@ -9,47 +9,38 @@ import Sinks
 ///              │                 └──> letters ──deadLetter──────> │
 ///              └──expire────────────────────────────────────────> │
 /// ```
-/// Every batch starts at the oldest waiting message, so first copies keep their order.
-/// `BatchSize` and `RefusalRun` decide what a failure means.
-/// Nothing is sent while a dead letter is not stored. Owned by one thread, and bounded by what it
-/// is given.
+/// `BatchSize` and `RefusalRun` decide what a failure means. Owned by one thread, and bounded by
+/// what it is given. Invariants:
+///
+/// - No message is sent after a later one of its topic was confirmed.
+/// - Nothing is sent while a dead letter is not stored.
+/// - A destination with a progress mark is sent only the oldest waiting messages, because it takes
+///   everything before its mark for written.
 package struct SinkMachine {
     /// What the caller does next.
     package enum Action {
         /// Send the batch, and call `sent` before any other method.
         case send(ArraySlice<SinkMessage>)
+        /// Like `send`, but the destination must keep nothing: see `SinkConnector.dryRun`.
+        case dryRun(ArraySlice<SinkMessage>)
         /// Store the letters, and call `stored` before any other method.
         case deadLetter([SinkMessage])
         /// Call `next` again by then, or after adding messages.
         case wait(until: Instant)
     }
 
-    /// What is kept beside a waiting message.
-    private struct Note {
-        let receipt: QueueReceipt
-        /// The size of its properties without this sink's `apus-via`.
-        let propertyBytes: Int
-        let expiresAt: WallTime
-        let addedAt: Instant
-        /// Whether the next refusal makes it a dead letter.
-        var isLastTry = false
-    }
-
-    private typealias Entry = (message: SinkMessage, note: Note)
-
     private let bytesMax: Int
     private let delay: Duration
     private let condition: Condition?
     private let loopGuard: LoopGuard?
-    /// Both have the same count. Elements before `head` are done.
-    private var waiting: [SinkMessage] = []
-    private var notes: [Note] = []
-    private var head = 0
-    private var waitingBytes = 0
+    private let hasProgressMark: Bool
+    private var waiting = WaitingMessages()
     private var letters: [(letter: SinkMessage, receipt: QueueReceipt)] = []
     private var finished: [QueueReceipt] = []
     private var size: BatchSize
-    private var refusals: RefusalRun<Entry>
+    private var refusals: RefusalRun
+    /// The offset and the time of the latest batch.
+    private var sentOffset = 0
     private var sentAt = Instant.zero
     private var nextExpiryScan = WallTime.distantFuture
     private var counts = SinkCounts()
@@ -58,20 +49,33 @@ package struct SinkMachine {
     /// `loopGuard` is set if messages can return from the destination.
     package init(_ sink: SinkDefinition, loopGuard: LoopGuard? = nil, seed: UInt64) {
         refusals = RefusalRun(blockAfter: sink.blockAfter)
-        (bytesMax, delay) = (sink.batch.bytes, sink.batch.delay)
-        (condition, self.loopGuard) = (sink.condition, loopGuard)
-        (size, backoff) = (BatchSize(most: sink.batch.messages), Backoff(seed: seed))
+        bytesMax = sink.batch.bytes
+        delay = sink.batch.delay
+        condition = sink.condition
+        self.loopGuard = loopGuard
+        hasProgressMark = sink.hasProgressMark
+        size = BatchSize(most: sink.batch.messages)
+        backoff = Backoff(seed: seed)
     }
 
     /// The machine of a source.
     init(seed: UInt64) {
         refusals = RefusalRun(blockAfter: 0)
-        (bytesMax, delay) = (SinkLimits.writeBytes, .zero)
-        (condition, loopGuard) = (nil, nil)
-        (size, backoff) = (BatchSize(most: SinkLimits.writeMessages), Backoff(seed: seed))
+        bytesMax = SinkLimits.writeBytes
+        delay = .zero
+        condition = nil
+        loopGuard = nil
+        hasProgressMark = false
+        size = BatchSize(most: SinkLimits.writeMessages)
+        backoff = Backoff(seed: seed)
     }
 
-    package var isEmpty: Bool { head == waiting.count && letters.isEmpty && refusals.held.isEmpty }
+    package var isEmpty: Bool { waiting.isEmpty && letters.isEmpty }
+
+    /// Whether the caller should read further ahead than usual, to get past refused messages.
+    package var isSearching: Bool { refusals.probes?.hasPaused == true }
+
+    package var waitingBytes: Int { waiting.byteCount }
 
     // MARK: Input
 
@@ -93,10 +97,9 @@ package struct SinkMachine {
             end = message.id.time.advanced(bySeconds: UInt64(seconds))
             nextExpiryScan = .zero
         }
-        notes.append(
-            Note(receipt: receipt, propertyBytes: propertyBytes, expiresAt: end, addedAt: now))
-        waiting.append(message)
-        waitingBytes += receipt.byteCount
+        waiting.append(
+            message,
+            .init(receipt: receipt, propertyBytes: propertyBytes, expiresAt: end, addedAt: now))
     }
 
     /// Adds a record that a source could not use.
@@ -108,7 +111,7 @@ package struct SinkMachine {
     /// Ends the wait after a failure, because its cause has probably gone.
     package mutating func retryNow() {
         backoff.retryNow()
-        refusals.restartRound()
+        refusals.probes?.abandonRound()
     }
 
     // MARK: Decisions
@@ -117,28 +120,42 @@ package struct SinkMachine {
     package mutating func next(now: Instant, wallTime: WallTime, isFull: Bool = false) -> Action {
         if wallTime >= nextExpiryScan { expire(at: wallTime) }
         guard !isEmpty else { return .wait(until: .distantFuture) }
+        if letters.isEmpty, refusals.probes != nil { return probe(now: now, isFull: isFull) }
         guard now >= backoff.retryAt else { return .wait(until: backoff.retryAt) }
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(SinkLimits.writeMessages).map(\.letter))
         }
-        if !refusals.held.isEmpty {
-            if let index = refusals.retried { return .send([refusals.held[index].entry.message]) }
-            guard head < waiting.count, refusals.takeAttempt(now: now) else {
-                backoff.fail(refusals.endRound(), now: now)
-                return .wait(until: backoff.retryAt)
-            }
+        let due = waiting[note: 0].addedAt + delay
+        guard now >= due || isFull || waiting.count >= size.limit || waitingBytes >= bytesMax else {
+            return .wait(until: due)
         }
+        return send(from: 0, messagesMax: size.limit, now: now)
+    }
+
+    private mutating func probe(now: Instant, isFull: Bool) -> Action {
+        let isDue = now >= backoff.retryAt
+        switch refusals.probes?.next(in: waiting, isDue: isDue, now: now) {
+        case .single(let offset): return send(from: offset, messagesMax: 1, now: now)
+        case .batch(let offset): return send(from: offset, messagesMax: size.limit, now: now)
+        case nil where isFull && refusals.probes?.suspectsSenders == true:
+            // Nobody else's messages can be reached, so the older half makes room for them.
+            refusals.end(blamingBefore: waiting.sequence(at: waiting.count / 2) + 1)
+            backoff.retryNow()
+            return send(from: 0, messagesMax: 1, now: now)
+        case nil:
+            if isDue { backoff.fail(refusals.failure(waiting[note: 0].refusal ?? ""), now: now) }
+            return .wait(until: backoff.retryAt)
+        }
+    }
+
+    private var isDryRun: Bool { hasProgressMark && sentOffset > 0 }
+
+    private mutating func send(from offset: Int, messagesMax: Int, now: Instant) -> Action {
+        sentOffset = offset
         sentAt = now
-        let (limit, due) = (size.limit, refusals.held.isEmpty ? notes[head].addedAt + delay : now)
-        guard now >= due || isFull || waiting.count - head >= limit || waitingBytes >= bytesMax
-        else { return .wait(until: due) }
-        var (end, bytes) = (head + 1, notes[head].receipt.byteCount)
-        while end < min(waiting.count, head + limit) {
-            bytes += notes[end].receipt.byteCount
-            guard bytes <= bytesMax else { break }
-            end += 1
-        }
-        return .send(waiting[head..<end])
+        let batch = waiting.batch(
+            from: offset, messagesMax: isDryRun ? 1 : messagesMax, bytesMax: bytesMax)
+        return isDryRun ? .dryRun(batch) : .send(batch)
     }
 
     /// Handles the result of a batch of `count` messages.
@@ -148,23 +165,16 @@ package struct SinkMachine {
             result = SendResult(
                 handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
         }
-        let stall = ConnectorFailure(.temporary, "nothing was confirmed")
-        if let index = refusals.retried {
-            if let rejection = result.rejections.first {
-                return refusals.recordRefusal(of: index, rejection.reason, now: now)
-            }
-            guard result.handled > 0 else {
-                refusals.restartRound()
-                return backoff.fail(result.failure ?? stall, now: now)
-            }
-            let held = refusals.end()
-            for (entry, reason) in held[..<index] { setAside(entry, reason) }
-            restore(held[index...].map(\.entry))
-        }
         let handled = min(max(result.handled, 0), count)
-        remove(handled, rejecting: result.rejections)
-        if handled > 0, refusals.held.isEmpty { backoff.succeed() }
-        if handled < count, let failure = result.failure ?? (handled == 0 ? stall : nil) {
+        if isDryRun, handled > 0, result.rejections.isEmpty {
+            refusals.end(blamingBefore: waiting.sequence(at: sentOffset))
+            return backoff.succeed()
+        }
+        settle(sentOffset..<sentOffset + handled, result.rejections)
+        size.recordDone(handled)
+        if handled > 0, refusals.probes == nil { backoff.succeed() }
+        let stall = handled == 0 ? ConnectorFailure(.temporary, "nothing was confirmed") : nil
+        if handled < count, let failure = result.failure ?? stall {
             fail(count - handled, failure, now: now)
         } else if !refusals.isOngoing {
             size.recordSuccess(of: count, after: now - sentAt)
@@ -176,23 +186,15 @@ package struct SinkMachine {
         guard cause.kind != .message else { return }
         counts.retried += count
         var failure = cause
-        if cause.suspect != nil, count == 1, size.failuresInRow > 1 {
-            let topic = String(decoding: waiting[head].topic.prefix(100), as: UTF8.self)
+        if cause.suspect != nil, count == 1, sentOffset == 0, size.failuresInRow > 1 {
+            let topic = String(decoding: waiting[0].topic.prefix(100), as: UTF8.self)
             failure.reason +=
-                " (for message \(waiting[head].id) on \(topic) alone; `sinks skip` sets it aside)"
+                " (for message \(waiting[0].id) on \(topic) alone; `sinks skip` sets it aside)"
         }
         // A retry that changes something need not wait longer.
         if isSmaller, cause.suspect != nil { backoff.retryNow() }
         backoff.fail(failure, now: now)
-        // After a pause, a success may only mean that the destination has recovered.
-        if !refusals.held.isEmpty { _ = refusals.endRound() }
-    }
-
-    private mutating func restore(_ held: [Entry]) {
-        waiting.insert(contentsOf: held.map(\.message), at: head)
-        notes.insert(contentsOf: held.map(\.note), at: head)
-        waitingBytes += held.reduce(0) { $0 + $1.note.receipt.byteCount }
-        nextExpiryScan = .zero
+        refusals.probes?.abandonRound()
     }
 
     /// Handles the result of `deadLetter`. `failure` says why not all letters are stored.
@@ -203,7 +205,7 @@ package struct SinkMachine {
         }
         if let failure {
             backoff.fail(failure, now: now)
-        } else if refusals.held.isEmpty {
+        } else if refusals.probes == nil {
             backoff.succeed()
         }
     }
@@ -216,87 +218,78 @@ package struct SinkMachine {
     /// What has happened since the last call.
     package mutating func takeCounts() -> SinkCounts { exchange(&counts, with: SinkCounts()) }
 
-    private mutating func remove(_ count: Int, rejecting rejections: [SendResult.Rejection]) {
-        var rejections = rejections[...]
-        var (released, accepted) = ([(entry: Entry, reason: String)](), Set<[UInt8]>())
-        for offset in 0..<count {
-            let note = notes[head + offset]
-            waitingBytes -= note.receipt.byteCount
-            while let stale = rejections.first, stale.offset < offset { rejections.removeFirst() }
-            guard let rejection = rejections.first, rejection.offset == offset else {
-                if refusals.isOngoing { released += refusals.end() }
-                if !released.isEmpty { accepted.insert(waiting[head + offset].topic) }
+    /// Finishes, sets aside or holds each message that the destination has handled.
+    private mutating func settle(_ offsets: Range<Int>, _ list: [SendResult.Rejection]) {
+        let rejections = Dictionary(list.map { (sentOffset + $0.offset, $0) }) { first, _ in first }
+        let accepted = offsets.lazy.filter { rejections[$0] == nil }
+        var done: [Int] = []
+        var held: [UInt64] = []
+        if let last = accepted.last {
+            refusals.end(blamingBefore: waiting.sequence(at: last))
+            if sentOffset > 0 {
+                done = setAside(overtakenOn: Set(accepted.map { waiting[$0].topic }))
+            }
+        }
+        for offset in offsets {
+            guard let rejection = rejections[offset] else {
                 counts.delivered += 1
-                finished.append(note.receipt)
+                finished.append(waiting[note: offset].receipt)
+                done.append(offset)
                 continue
             }
-            let entry = (waiting[head + offset], note)
-            if note.isLastTry || !refusals.hold(entry, rejection) {
-                setAside(entry, rejection.reason)
-            }
-        }
-        head += count
-        size.recordDone(count)
-        if !released.isEmpty { release(released, overtakenOn: accepted) }
-        guard head * 2 >= waiting.count else { return }
-        (waiting, notes, head) = (Array(waiting[head...]), Array(notes[head...]), 0)
-    }
-
-    /// The destination may have recovered just now, so the held messages get a last try wherever
-    /// that keeps their topic in order.
-    private mutating func release(
-        _ held: [(entry: Entry, reason: String)], overtakenOn topics: Set<[UInt8]>
-    ) {
-        var again: [Entry] = []
-        for (var entry, reason) in held {
-            entry.note.isLastTry = true
-            if refusals.held.isEmpty, !topics.contains(entry.message.topic) {
-                again.append(entry)
+            if refusals.holds(rejection, at: offset, in: waiting) {
+                waiting.setRefusal(rejection.reason, at: offset)
+                held.append(waiting.sequence(at: offset))
             } else {
-                setAside(entry, reason)
+                setAside(offset, rejection.reason)
+                done.append(offset)
             }
         }
-        restore(again)
+        remove(done)
+        for sequence in held {
+            refusals.probes?.recordRefusal(at: waiting.count(before: sequence), in: waiting)
+        }
     }
 
-    private mutating func setAside(_ entry: Entry, _ reason: String) {
-        var message = entry.message
-        message.properties.removeSubrange(entry.note.propertyBytes...)
-        letters.append((message.asDeadLetter(reason: reason), entry.note.receipt))
+    /// Returns the offsets of the messages before the latest batch that have one of these topics.
+    private mutating func setAside(overtakenOn topics: Set<[UInt8]>) -> [Int] {
+        let overtaken = (0..<sentOffset).filter { topics.contains(waiting[$0].topic) }
+        for offset in overtaken {
+            let reason = waiting[note: offset].refusal
+            invariant(reason != nil, "a sink has overtaken a message that was never refused")
+            setAside(offset, reason ?? "")
+        }
+        return overtaken
+    }
+
+    private mutating func setAside(_ offset: Int, _ reason: String) {
+        var message = waiting[offset]
+        message.properties.removeSubrange(waiting[note: offset].propertyBytes...)
+        letters.append((message.asDeadLetter(reason: reason), waiting[note: offset].receipt))
         counts.lastRejection = reason
+    }
+
+    private mutating func remove(_ offsets: [Int]) {
+        waiting.remove(at: offsets)
+        if waiting.isEmpty { refusals.probes = nil }
     }
 
     /// Drops the expired messages, and sets the remaining seconds of the others.
     private mutating func expire(at now: WallTime) {
         nextExpiryScan = .distantFuture
-        for note in refusals.held.map(\.entry.note) {
-            if note.expiresAt > now {
-                nextExpiryScan = min(nextExpiryScan, note.expiresAt)
-            } else {
+        var expired: [Int] = []
+        for offset in 0..<waiting.count {
+            let note = waiting[note: offset]
+            if note.expiresAt <= now {
                 counts.expired += 1
                 finished.append(note.receipt)
-            }
-        }
-        refusals.remove { $0.note.expiresAt <= now }
-        var kept = head
-        for index in head..<waiting.count {
-            let note = notes[index]
-            guard note.expiresAt > now else {
-                counts.expired += 1
-                waitingBytes -= note.receipt.byteCount
-                finished.append(note.receipt)
-                continue
-            }
-            if let seconds = waiting[index].expiry {
+                expired.append(offset)
+            } else if let seconds = waiting[offset].expiry {
                 let left = (note.expiresAt.milliseconds - now.milliseconds + 999) / 1_000
-                waiting[index].expiry = min(seconds, UInt32(clamping: left))
+                waiting.setExpiry(min(seconds, UInt32(clamping: left)), at: offset)
                 nextExpiryScan = min(nextExpiryScan, note.expiresAt, now.advanced(bySeconds: 1))
             }
-            waiting.swapAt(kept, index)
-            notes[kept] = note
-            kept += 1
         }
-        waiting.removeSubrange(kept...)
-        notes.removeSubrange(kept...)
+        remove(expired)
     }
 }

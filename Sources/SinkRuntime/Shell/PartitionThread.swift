@@ -72,7 +72,9 @@ struct PartitionThread {
             // Resuming then retries at once.
             if orders.isPaused { retryNow() }
             var deadline = maintain()
-            if let feeder, !orders.isPaused { deadline = min(deadline, feeder.step()) }
+            if let feeder, let delivery, !orders.isPaused {
+                deadline = min(deadline, feeder.step(searchWindow: delivery.searchWindow))
+            }
             if let delivery {
                 deadline = min(deadline, try delivery.step(isPaused: orders.isPaused))
             }

@@ -26,7 +26,7 @@ final class QueueReader {
     /// When to call `read` again, unless the channel's wakeup is signalled first.
     var deadline: Instant { inFlight == nil ? credit.checkAt : .distantFuture }
 
-    func setWindow(bytes: Int) { credit.window.bytes = bytes }
+    func setWindow(_ window: ReaderCredit.Amount) { credit.window = window }
 
     func finish(_ receipts: [QueueReceipt]) { finished += receipts }
 

@@ -8,7 +8,9 @@ final class SinkDelivery {
     private let run: PartitionRun
     private let connector: any SinkConnector
     private let reader: QueueReader
-    private let windowBytes: Int
+    private let usualWindow: ReaderCredit.Amount
+    /// From this size, the waiting messages keep later ones out of the queue.
+    private let crowdingBytes: UInt64
     private var machine: SinkMachine
     /// When the destination last confirmed a message.
     private(set) var confirmedAt = Instant.zero
@@ -16,11 +18,13 @@ final class SinkDelivery {
     init(_ run: PartitionRun, _ sink: SinkDefinition, _ connector: any SinkConnector) {
         self.run = run
         self.connector = connector
-        let messages = sink.batch.messages * SinkLimits.creditBatches
-        windowBytes = max(sink.batch.bytes * SinkLimits.creditBatches, SinkLimits.creditBytesMin)
-        reader = QueueReader(
-            run.queue, run.epoch, window: (max(messages, SinkLimits.creditMessagesMin), windowBytes)
+        usualWindow = (
+            max(sink.batch.messages * SinkLimits.creditBatches, SinkLimits.creditMessagesMin),
+            max(sink.batch.bytes * SinkLimits.creditBatches, SinkLimits.creditBytesMin)
         )
+        // A limit of 0 means none. A stream fills only half of the queue.
+        crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / 2
+        reader = QueueReader(run.queue, run.epoch, window: usualWindow)
         let loopGuard: LoopGuard? =
             switch sink.destination {
             case .mqtt(let bridge): LoopGuard(run.record, allowsReplies: bridge.keepsMessages)
@@ -34,10 +38,23 @@ final class SinkDelivery {
 
     func retryNow() { machine.retryNow() }
 
+    /// How far the partition reads ahead to get past refused messages. Zero at other times.
+    var searchWindow: ReaderCredit.Amount {
+        guard machine.isSearching else { return (0, 0) }
+        let bytes = min(max(SinkLimits.searchBytes, usualWindow.bytes), run.environment.creditShare)
+        return (max(bytes / SinkLimits.searchBytesPerMessage, usualWindow.messages), bytes)
+    }
+
+    private func window(isPaused: Bool) -> ReaderCredit.Amount {
+        if isPaused { return (usualWindow.messages, 0) }
+        if machine.isSearching { return searchWindow }
+        return (usualWindow.messages, min(usualWindow.bytes, run.environment.creditShare))
+    }
+
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner.
     func step(isPaused: Bool) throws(SinkError) -> Instant {
         let now = EventLoop.clock
-        reader.setWindow(bytes: isPaused ? 0 : min(windowBytes, run.environment.creditShare))
+        reader.setWindow(window(isPaused: isPaused))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
         let clock = run.environment.clock
         let (wallTime, clusterTime) = (
@@ -60,11 +77,17 @@ final class SinkDelivery {
 
     private func act(now: Instant) -> Instant {
         let wallTime = run.environment.clock.messageTime(at: now)
-        switch machine.next(now: now, wallTime: wallTime, isFull: reader.isFull) {
-        case .wait(let deadline): return deadline
+        let wasSearching = machine.isSearching
+        let isFull = reader.isFull || machine.waitingBytes >= crowdingBytes
+        switch machine.next(now: now, wallTime: wallTime, isFull: isFull) {
+        // A search that has just begun needs a larger window now.
+        case .wait(let deadline): return machine.isSearching == wasSearching ? deadline : .zero
         case .send(let batch):
             let result = connector.send(batch)
             if result.handled > 0 { confirmedAt = EventLoop.clock }
+            machine.sent(batch.count, result, now: EventLoop.clock)
+        case .dryRun(let batch):
+            let result = connector.dryRun(batch)
             machine.sent(batch.count, result, now: EventLoop.clock)
         case .deadLetter(let letters):
             let (isStored, failure) = run.store(letters)

@@ -94,6 +94,7 @@ final class SourceIntake {
         switch machine.next(now: EventLoop.clock, wallTime: run.environment.node.wallTime()) {
         case .wait(let deadline): return machine.isEmpty ? .zero : deadline
         case .send(let batch): publish = LocalPublish(batch, by: run.record, run.channel)
+        case .dryRun: invariant(false, "a source has no progress mark")
         case .deadLetter(let whole):
             let letters = whole.map {
                 $0.asInboundLetter(of: run.record, within: run.definition.deadLetterLimits)

@@ -62,36 +62,104 @@ private struct MisbehavingDestination {
 struct FailurePolicyTests {
     @Test(
         "the stream survives in order, and stops exactly at a message that crashes",
-        arguments: 0..<40)
-    func misbehavingDestination(seed: Int) throws {
-        let sink = try SinkDefinition(
-            name: "s", json: Array(#"{"topics": ["a"], "custom": {"name": "c"}}"#.utf8))
-        var (machine, destination) = (
-            SinkMachine(sink, seed: 1), MisbehavingDestination(seed: seed)
-        )
-        for sequence in 1...destination.poison + 50 {
-            var message = SinkMessage(topic: [97], payload: [])
-            message.id.sequence = sequence
-            machine.add(message, QueueReceipt(sequence: sequence, byteCount: 1), now: .zero)
-        }
-        var (now, dead) = (Instant.zero, Set<UInt64>())
-        while now < .zero + .seconds(3_600) {
-            switch machine.next(now: now, wallTime: .zero) {
-            case .wait(let until): now = until
-            case .send(let batch):
-                let result = destination.send(batch.map(\.id.sequence), now: &now)
-                machine.sent(batch.count, result, now: now)
-            case .deadLetter(let letters):
-                dead.formUnion(letters.map(\.id.sequence))
-                machine.stored(letters.map { _ in true }, failure: nil, now: now)
+        arguments: 0..<40, [false, true])
+    func misbehavingDestination(seed: Int, hasProgressMark: Bool) throws {
+        var sink = try ModelSink(hasProgressMark: hasProgressMark)
+        var destination = MisbehavingDestination(seed: seed)
+        for _ in 1...destination.poison + 50 { sink.publish("a", by: "device") }
+        sink.run(for: .seconds(3_600)) { destination.send($0, now: &$1) }
+        #expect(sink.written == (1..<destination.poison).filter { !sink.letters.contains($0) })
+        #expect(sink.letters.isSuperset(of: destination.refused))
+        #expect(sink.letters.subtracting(destination.refused).count <= sink.definition.blockAfter)
+        #expect(destination.copies < MisbehavingDestination.count)
+        #expect(sink.queued.min() == destination.poison && sink.queued.count == 51)
+        #expect(
+            sink.machine.backoff.failure?.reason.contains("-\(destination.poison) on a") == true)
+    }
+
+    /// How a destination says that it refuses a message.
+    enum Style: CaseIterable {
+        /// As an HTTP server, PostgreSQL, PostgreSQL's row security and Elasticsearch do.
+        case wholeBatch, firstRow, doubtfulRow, eachItem
+
+        func refusing(_ isBad: @escaping (UInt64) -> Bool) -> ModelSink.Destination {
+            { numbers, now in
+                now = now + .milliseconds(1)
+                let bad = numbers.indices.lazy.filter { isBad(numbers[$0]) }
+                guard let first = bad.first else { return SendResult(handled: numbers.count) }
+                if self == .wholeBatch {
+                    return SendResult(handled: 0, failure: .init(.message, "400"))
+                }
+                return SendResult(
+                    handled: self == .eachItem ? numbers.count : first + 1,
+                    rejections: (self == .eachItem ? Array(bad) : [first]).map {
+                        .init(
+                            offset: $0, reason: "bad", self == .doubtfulRow ? .doubtful : .refused)
+                    })
             }
         }
-        #expect(destination.confirmed == (1..<destination.poison).filter { !dead.contains($0) })
-        #expect(dead.isSuperset(of: destination.refused))
-        #expect(dead.subtracting(destination.refused).count <= sink.blockAfter)
-        #expect(destination.copies < MisbehavingDestination.count)
-        #expect(machine.takeFinished().count == destination.poison - 1)
-        #expect(machine.backoff.failure?.reason.contains("-\(destination.poison) on a") == true)
+    }
+
+    @Test(
+        "bursts of bad messages become letters, and all others are written, through crashes",
+        arguments: 0..<16, Style.allCases)
+    func bursts(seed: Int, style: Style) throws {
+        var random = SeededRandom(seed: UInt64(seed))
+        var sink = try ModelSink(hasProgressMark: seed % 2 == 0 && style != .eachItem, seed: seed)
+        sink.crashPercent = seed % 3
+        var bad: Set<UInt64> = []
+        for _ in 0..<4 {
+            let camera = "camera\(random.below(3))"
+            let topics = [1, 3, 1_000][random.below(3)]
+            for _ in 0..<random.below(400) {
+                let sequence = sink.publish("\(camera)/\(random.below(topics))", by: camera)
+                if random.chance(percent: 98) { bad.insert(sequence) }
+            }
+            for sensor in 0...random.below(50) { sink.publish("s/\(sensor)", by: "s\(sensor)") }
+        }
+        for _ in 0..<20 where !sink.queued.isEmpty {
+            sink.run(for: .seconds(60), style.refusing(bad.contains))
+            if !sink.queued.isEmpty { sink.publish("s/0", by: "s0") }
+        }
+        #expect(sink.queued.isEmpty && sink.letters == bad)
+    }
+
+    @Test(
+        "a bad burst delays other senders only by its own requests",
+        arguments: [("t/b", "sensor"), ("t/b", "camera"), ("t/a", "sensor")], [false, true])
+    func delayOfOthers(other: (topic: String, publisher: String), hasProgressMark: Bool) throws {
+        for quietTime in [Duration.zero, .seconds(100)] {
+            var sink = try ModelSink(hasProgressMark: hasProgressMark)
+            let destination = Style.wholeBatch.refusing { $0 <= 1_000 }
+            for _ in 0..<1_000 { sink.publish("t/a", by: "camera") }
+            sink.run(for: quietTime, destination)
+            sink.publish(other.topic, by: other.publisher)
+            sink.run(for: .milliseconds(2_200), destination)
+            #expect(sink.written == [1_001] && sink.letters.count == 1_000)
+        }
+    }
+
+    @Test("one device's burst beyond the whole search does not block the sink")
+    func longBurst() throws {
+        var sink = try ModelSink(hasProgressMark: false)
+        for _ in 0..<5_000 { sink.publish("t/a", by: "camera") }
+        sink.publish("t/b", by: "sensor")
+        sink.run(for: .seconds(60), Style.wholeBatch.refusing { $0 <= 5_000 })
+        #expect(sink.written == [5_001] && sink.queued.isEmpty)
+    }
+
+    @Test(
+        "a destination that refuses everything costs only the first letters, and few requests",
+        arguments: [(1, 1, 10), (1, 50, 3_600), (50, 1, 3_600), (500, 500, 3_600)])
+    func outage(publishers: Int, topics: Int, seconds: Int) throws {
+        var sink = try ModelSink(hasProgressMark: false)
+        for number in 0..<5_000 {
+            sink.publish("t/\(number % topics)", by: "\(number % publishers)")
+        }
+        sink.run(for: .seconds(seconds), Style.wholeBatch.refusing { _ in true })
+        #expect(sink.requests < 100 + 3 * seconds)
+        sink.run(for: .seconds(60), Style.wholeBatch.refusing { _ in false })
+        #expect(sink.written == Array(11...5_000))
     }
 
     @Test("a message that returns is in a loop, and a reply with its properties is not")

@@ -423,6 +423,32 @@ class PostgresTests(ConnectorTest):
         rows = self.database.rows("SELECT machine, temperature FROM readings")
         self.assertEqual(rows, [(machine, value) for value in (1, 2, None, 4, 6, 7)])
 
+    def test_refused_rows_become_letters_before_the_progress_passes_them(self):
+        self.database.run("CREATE TABLE known (topic text PRIMARY KEY); INSERT INTO known VALUES ('t/known')")
+        for table, check in [("prompt", ""), ("late", "INITIALLY DEFERRED")]:
+            self.database.run(f"CREATE TABLE {table} (topic text REFERENCES known {check})")
+            self.create(postgres=self.database.login() | {
+                "table": table, "columns": {"topic": "${topic}"}, "progressTable": "apus_progress"})
+            self.publish(*NUMBERS, topic="t/new")
+            self.expect(state="blocked", backlog=20)
+            self.publish("1", topic="t/known")
+            self.expect(backlog=0, deadLetters=30, delivered=1)
+            self.assertEqual(self.database.rows(f"SELECT topic FROM {table}"), [("t/known",)])
+
+    def test_the_progress_waits_for_a_letter_that_has_no_room(self):
+        self.database.run("CREATE TABLE repaired (n serial, v int)")
+        postgres = self.database.login() | {"table": "repaired", "progressTable": "apus_progress"}
+        self.create(postgres=postgres | {"columns": {"v": "${payload.v}"}}, deadLetters={"queueBytes": 1024})
+        self.node.api("POST", self.path + "/pause")
+        self.publish(*['{"w": 1}' + " " * 600] * 5, '{"v": 2}')
+        self.node.api("POST", self.path + "/resume")
+        self.expect("full", state="blocked")
+        postgres["columns"] = {"v": "${payload.v ?? payload.w}"}
+        self.assertEqual(self.node.api("PUT", self.path, {"topics": ["t/#"], "postgres": postgres}).status, 200)
+        self.expect(backlog=0)
+        rows = self.database.rows("SELECT v FROM repaired ORDER BY n")
+        self.assertEqual(rows, [(1,)] * (5 - self.status["deadLetters"]) + [(2,)])
+
     def test_a_backlog_is_written_in_groups_and_in_order(self):
         self.database.run("CREATE TABLE counts (n serial, topic bytea, value int CHECK (value <> 200))")
         statement = "INSERT INTO counts (topic, value) VALUES (${topic}, ${payload});"

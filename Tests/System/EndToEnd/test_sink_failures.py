@@ -35,6 +35,30 @@ class DestinationTests(ConnectorTest):
         self.expect(backlog=0, deadLetters=10)
         self.assertEqual([payload for _, payload in web.messages()], NUMBERS[10:])
 
+    def test_a_burst_beyond_the_read_ahead_does_not_block_other_devices(self):
+        self.assertEqual(self.node.api("PUT", "/streams/all", {"topics": ["t/#"]}).status, 201)
+        self.addCleanup(self.node.api, "DELETE", "/streams/all")
+        for status, more in [(400, {"from": {"stream": "all"}}), (400, {}), (413, {})]:
+            web = running(self, Web(lambda request, status=status: status if b"picture" in request.body else 200))
+            self.create(http={"url": web.url}, **more)
+            self.publish(*["picture" * 20_000] * 50, topic="t/camera")
+            self.publish(*NUMBERS)
+            self.expect(backlog=0, deadLetters=50, delivered=30)
+            self.assertEqual([payload for _, payload in web.messages()], NUMBERS)
+            self.node.api("DELETE", self.path + "?purge=true")
+
+    def test_an_imported_body_keeps_its_comment_lines_and_its_syntax(self):
+        web = running(self, Web(lambda _: 200))
+        self.use("sinks", "plain")
+        text = (f"name: plain\ntopics: [t/#]\nhttp:\n  url: {web.url}/metrics/job/a\n  format: single\n"
+                "  syntax: text\n  body: |\n    # TYPE lamp gauge\n    lamp ${payload}\n")
+        self.assertEqual(self.node.ctl("sinks", "import", self.cluster.write("plain", text)).returncode, 0)
+        bodies = []
+        web.respond = lambda request: bodies.append(request.body) or 200
+        self.publish("ON")
+        self.expect(delivered=1)
+        self.assertEqual(bodies, [b"# TYPE lamp gauge\nlamp ON\n"])
+
     def test_a_skipped_message_is_read_whole_and_replayed(self):
         culprit = "bad" * 5000
         web = running(self, Web(lambda request: 500 if b"bad" in request.body else 200))

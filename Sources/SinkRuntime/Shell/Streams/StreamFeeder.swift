@@ -77,15 +77,16 @@ final class StreamFeeder {
         return result.cursor
     }
 
-    /// Feeds at most one page. Returns when to call it again at the latest.
-    func step() -> Instant {
+    /// Feeds at most one page. Returns when to call it again at the latest. The queue may grow to
+    /// `searchWindow`, if that is more than usual.
+    func step(searchWindow: ReaderCredit.Amount) -> Instant {
         guard EventLoop.clock >= due else { return due }
         do {
             var current = if let known = state.take() { known } else { try begin() }
             let (queue, limit) = (try run.queue.summary(), run.definition.queueLimits.bytesMax &- 1)
-            let hasRoom =
-                queue.queuedMessages < StreamLimits.fedMessages
-                && queue.queuedBytes < min(StreamLimits.fedBytes, limit / 2)
+            let messagesMax = max(UInt64(StreamLimits.fedMessages), UInt64(searchWindow.messages))
+            let bytesMax = min(max(StreamLimits.fedBytes, UInt64(searchWindow.bytes)), limit / 2)
+            let hasRoom = queue.queuedMessages < messagesMax && queue.queuedBytes < bytesMax
             if hasRoom {
                 try feed(&current, bytesMax: Int(min(limit / 4, UInt64(StreamLimits.pageBytes))))
             }

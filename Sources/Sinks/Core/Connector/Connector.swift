@@ -34,6 +34,16 @@ package struct BridgeState: Sendable {
 package protocol SinkConnector: Connector {
     /// Sends a prefix of a batch in order, and waits for the destination to confirm it.
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult
+    /// Returns what `send` would for one message, but the destination keeps nothing. Only a sink
+    /// that `hasProgressMark` is asked.
+    func dryRun(_ batch: ArraySlice<SinkMessage>) -> SendResult
+}
+
+extension SinkConnector {
+    package func dryRun(_ batch: ArraySlice<SinkMessage>) -> SendResult {
+        SendResult(
+            handled: 0, failure: ConnectorFailure(.configuration, "the destination has no dry run"))
+    }
 }
 
 /// Reads messages from another system. What was not committed is received again after a failure.

@@ -2,7 +2,7 @@
 package struct SendResult: Equatable, Sendable {
     /// How sure it is that a rejected message is at fault, and not the destination.
     package enum Evidence: Sendable {
-        /// The connector has found the fault itself.
+        /// The connector has found the fault itself, or the message is too large.
         case certain
         /// The destination blames the message. It may blame every message for a while.
         case refused

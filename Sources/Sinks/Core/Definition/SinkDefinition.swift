@@ -107,6 +107,15 @@ package struct SinkDefinition: Sendable {
         if case .mqtt(let bridge) = destination { bridge.inbound != nil } else { false }
     }
 
+    /// Whether the destination stores the last sequence number, and ignores earlier messages.
+    package var hasProgressMark: Bool {
+        if case .postgres(let database) = destination {
+            database.progressTable != nil
+        } else {
+            false
+        }
+    }
+
     /// An error if another bridge would return this one's messages to it, without `apus-via`.
     package func loop(through other: SinkDefinition) -> DefinitionError? {
         guard case .mqtt(let own) = destination, case .mqtt(let back) = other.destination,

@@ -1,0 +1,120 @@
+import Base
+
+/// Chooses what a sink sends while it holds refused messages, in search of one that is accepted.
+///
+/// ```
+///   waiting:  | held: all refused | not tried yet                               |
+///   a round:    1. the oldest       3. the next     2. the first of other topics
+/// ```
+/// A growing pause separates the rounds. A message of another sender does not wait for its end.
+/// Each round starts with the oldest message, so that a destination that has recovered gets
+/// everything in order. Owned by a `RefusalRun`.
+struct ProbeRounds {
+    /// What to send.
+    enum Probe {
+        case single(offset: Int)
+        case batch(offset: Int)
+    }
+
+    /// The attempts that remain in a round.
+    private struct Round {
+        var oldest = 0..<1
+        var newPublishers = SenderSurvey.manySenders
+        var knownPublishers = SenderSurvey.manySenders
+        var batches = 0
+        /// Set at the first of the batches.
+        var deadline: Instant?
+    }
+
+    /// The batches that follow the first held message at once. They pass a short burst in order.
+    private static let firstBatches = 16
+    /// The oldest message may be at fault too, so each round retries one more, up to this number.
+    private static let oldestMax = 16
+    /// A destination that recovers during a round accepts a later message first. So the rounds stay
+    /// short for as long as most outages last, which is about 15 s.
+    private static let shortRounds = 5
+    private static let shortBatches = 2
+    /// A later round takes a twentieth of the longest pause.
+    private static let roundTime = SinkLimits.retryDelayMax / 20
+
+    private var survey = SenderSurvey()
+    /// Nil during a pause.
+    private var round: Round? = Round(
+        oldest: 0..<0, newPublishers: 0, knownPublishers: 0, batches: firstBatches)
+    /// The rounds that have followed a pause.
+    private var rounds = 0
+    /// Set while the destination is down or has asked for the pause.
+    private var mustPause = false
+    /// The messages before this sequence number are held.
+    private var heldEnd: UInt64 = 0
+    /// Whether the messages at hand have not sufficed to find an accepted one.
+    private(set) var hasPaused = false
+
+    /// Whether only a few senders have been refused, and for longer than most outages last.
+    var suspectsSenders: Bool { rounds > Self.shortRounds && survey.hasFewSenders && !mustPause }
+
+    mutating func recordRefusal(at offset: Int, in waiting: WaitingMessages) {
+        if offset == waiting.count(before: heldEnd) { heldEnd = waiting.sequence(at: offset) + 1 }
+    }
+
+    /// Ends the round after a failure that is not a refusal.
+    mutating func abandonRound() {
+        round = nil
+        mustPause = true
+    }
+
+    /// Returns nil if the sink pauses. `isDue` says that the last pause is over.
+    mutating func next(in waiting: WaitingMessages, isDue: Bool, now: Instant) -> Probe? {
+        let held = waiting.count(before: heldEnd)
+        if round == nil, isDue { beginRound(waiting) }
+        if let probe = continueRound(waiting, held: held, now: now) { return probe }
+        survey.update(waiting)
+        let isUrgent =
+            survey.ofNewPublishers.isUrgent || survey.ofKnownPublishers.isUrgent
+            || held < waiting.count(before: survey.urgentEnd)
+        guard isUrgent, !mustPause else {
+            round = nil
+            hasPaused = true
+            return nil
+        }
+        round = Round()
+        return continueRound(waiting, held: held, now: now)
+    }
+
+    private mutating func beginRound(_ waiting: WaitingMessages) {
+        rounds += 1
+        mustPause = false
+        // A probe may have been refused only because of an outage, so all are tried again.
+        if survey.isExhausted { survey = SenderSurvey() }
+        survey.update(waiting)
+        round = Round(
+            oldest: 0..<min(rounds, Self.oldestMax),
+            batches: rounds <= Self.shortRounds ? Self.shortBatches : .max)
+    }
+
+    private mutating func continueRound(_ waiting: WaitingMessages, held: Int, now: Instant)
+        -> Probe?
+    {
+        guard var left = round else { return nil }
+        defer { round = left }
+        if let offset = left.oldest.popFirst(), offset < max(held, 1) {
+            return .single(offset: offset)
+        }
+        left.oldest = 0..<0
+        if left.newPublishers > 0, let offset = survey.ofNewPublishers.take(from: waiting) {
+            left.newPublishers -= 1
+            return .single(offset: offset)
+        }
+        if left.knownPublishers > 0, let offset = survey.ofKnownPublishers.take(from: waiting) {
+            left.knownPublishers -= 1
+            return .single(offset: offset)
+        }
+        guard held < waiting.count else { return nil }
+        if waiting.sequence(at: held) < survey.urgentEnd { return .batch(offset: held) }
+        let deadline = left.deadline ?? now + Self.roundTime
+        guard left.batches > 0, now < deadline else { return nil }
+        left.deadline = deadline
+        left.batches -= 1
+        return .batch(offset: held)
+    }
+}

@@ -1,0 +1,73 @@
+import Sinks
+
+/// Finds the waiting messages that show best whether a destination refuses everybody: the first of
+/// each topic and of each publisher.
+///
+/// Owned by a `ProbeRounds`, and bounded by the waiting messages of a few rounds.
+struct SenderSurvey {
+    /// Messages that are the first of their topics, so that they may be sent ahead of the others.
+    struct Probes {
+        private var sequences: [UInt64] = []
+        private var taken = 0
+
+        var isExhausted: Bool { taken == sequences.count }
+        /// Whether one is left, and too few have been refused to blame the destination.
+        var isUrgent: Bool { !isExhausted && taken < SenderSurvey.manySenders }
+
+        fileprivate mutating func append(_ sequence: UInt64) {
+            if sequences.count < SenderSurvey.probesMax { sequences.append(sequence) }
+        }
+
+        /// Returns the offset of the next one that still waits.
+        mutating func take(from waiting: WaitingMessages) -> Int? {
+            while !isExhausted {
+                let sequence = sequences[taken]
+                taken += 1
+                let offset = waiting.count(before: sequence)
+                if offset < waiting.count, waiting.sequence(at: offset) == sequence {
+                    return offset
+                }
+            }
+            return nil
+        }
+    }
+
+    /// A destination that refuses this many publishers or topics is probably at fault itself.
+    static let manySenders = 16
+    /// Up to this many publishers and topics may well be faulty devices.
+    private static let fewSenders = 3
+    /// More probes than this would say nothing new about the destination.
+    private static let probesMax = 256
+
+    private var topics: Set<[UInt8]> = []
+    private var publishers: Set<[UInt8]> = []
+    /// Messages before this sequence number have been seen.
+    private var end: UInt64 = 0
+    /// Two lists, so that one device with thousands of topics cannot hide the other devices.
+    var ofNewPublishers = Probes()
+    var ofKnownPublishers = Probes()
+    /// A new publisher on a known topic can be reached only in order. The messages before this
+    /// sequence number include the first few of them.
+    private(set) var urgentEnd: UInt64 = 0
+
+    var isExhausted: Bool { ofNewPublishers.isExhausted && ofKnownPublishers.isExhausted }
+    var hasFewSenders: Bool { max(topics.count, publishers.count) <= Self.fewSenders }
+
+    /// Looks at the messages that have arrived since the last call.
+    mutating func update(_ waiting: WaitingMessages) {
+        for offset in waiting.count(before: end)..<waiting.count {
+            guard publishers.count <= Self.probesMax else { return }
+            let sequence = waiting.sequence(at: offset)
+            let isNewTopic = topics.insert(waiting[offset].topic).inserted
+            let isNewPublisher = publishers.insert(waiting[offset].clientID).inserted
+            end = sequence + 1
+            guard offset > 0 else { continue }
+            switch (isNewTopic, isNewPublisher) {
+            case (true, true): ofNewPublishers.append(sequence)
+            case (true, false): ofKnownPublishers.append(sequence)
+            case (false, true): if publishers.count <= Self.manySenders { urgentEnd = end }
+            case (false, false): break
+            }
+        }
+    }
+}
