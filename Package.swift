@@ -93,9 +93,9 @@ var targets: [Target] = [
     module("Dist", ["Base", "MQTT", "KV"]),
     module("Inbox", ["Base", "MQTT", "KV"]),
     module("Retain", ["Base", "MQTT", "KV"]),
-    module("Policy", ["Base", "MQTT", "KV", "CCrypt"]),
+    module("Policy", ["Base", "MQTT", "CCrypt"]),
     module("NodeAPI", ["Base", "MQTT", "KV", "Inbox", "Policy"]),
-    module("NodeSetup", ["Base", "KV", "Policy"]),
+    module("NodeSetup", ["Base", "Policy"]),
     module("Backups", ["Base", "MQTT", "KV", "Inbox", "Retain", "Policy"]),
     module("NodeServices", ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
     module(

@@ -45,5 +45,5 @@ link() { # product, further arguments
 # The programs use only FoundationEssentials, so a link fails if any of their code needs ICU.
 link apus "$output/commit.o" -Xlinker --export-dynamic-symbol=apus_build_commit \
     -ljemalloc -lrocksdb -lcurl -lyaml
-link apus-perf -lrocksdb -lyaml
+link apus-perf -lyaml
 rm "$output/commit.o"

@@ -18,14 +18,14 @@ enum Layers {
         Row(module: "Raft", layer: 2, imports: ["Base"]),
         Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
         Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
+        Row(module: "Policy", layer: 4, imports: ["Base", "MQTT", "CCrypt"]),
         Row(
             module: "KV", layer: 5, imports: ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
+        Row(module: "NodeSetup", layer: 5, imports: ["Base", "Policy"]),
         Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV"]),
         Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
         Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV", "CCrypt"]),
         Row(module: "NodeAPI", layer: 7, imports: ["Base", "MQTT", "KV", "Inbox", "Policy"]),
-        Row(module: "NodeSetup", layer: 7, imports: ["Base", "KV", "Policy"]),
         Row(
             module: "Backups", layer: 7,
             imports: ["Base", "MQTT", "KV", "Inbox", "Retain", "Policy"]),

@@ -1,11 +1,15 @@
-import KV
-
 /// The options under `cluster.balancer`. The defaults are those of the public split policies.
+///
+/// The numbers repeat those of `KV`, because importing it would link RocksDB into every program
+/// that reads a configuration. `BalancerConfigurationTests` keeps them equal.
 package struct BalancerConfiguration: Equatable, Sendable {
+    /// The same as `SplitLimits.rangesPerStoreMax`.
+    package static let rangesPerStoreMax = 1_024
+
     package var isEnabled = true
-    package var splitLoad = LoadSplitPolicy().loadMin
-    package var splitBytes = SizeSplitPolicy().bytesMax
-    package var rangesMax = BalancerOptions().rangesMax
+    package var splitLoad = 2_000
+    package var splitBytes = 512 << 20
+    package var rangesMax = 256
 
     package init() {}
 
@@ -24,7 +28,7 @@ package struct BalancerConfiguration: Equatable, Sendable {
             zero: "never", .restart, "Size above which a range is split."),
         .integer(
             "cluster.balancer.rangesMax", \.cluster.balancer.rangesMax,
-            1...SplitLimits.rangesPerStoreMax, .restart,
+            1...rangesPerStoreMax, .restart,
             "Number of ranges in a store at which automatic splitting stops."),
     ]
 }

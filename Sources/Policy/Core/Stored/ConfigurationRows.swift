@@ -1,13 +1,8 @@
-import KV
-
 /// Identifies the rows of the replicated configuration in the `system` store. `SystemMachine` has
 /// their layout.
 package enum ConfigurationRows {
     /// The first byte of every key, and of the command that changes them.
     package static let tag: UInt8 = 128
-
-    /// The keys of the replicated configuration, without those of the node registry.
-    package static let keys = KeyBounds(prefix: [tag])
 
     /// Whether a key of the configuration belongs to a record, and not to the revisions.
     package static func isRecord(_ key: [UInt8]) -> Bool {

@@ -1,4 +1,4 @@
-import KV
+import Base
 
 /// A sorted map from bytes to bytes whose copies are cheap.
 ///
