@@ -44,11 +44,7 @@ package struct TenantSample: Equatable, Sendable {
 
     /// A binary search, because a worker does it for every entry.
     private static func start(of name: String, in entry: JournalEntry) -> Int? {
-        var (low, high) = (0, entry.texts.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if entry.texts[middle] < name { low = middle + 1 } else { high = middle }
-        }
-        return entry[text: low] == name ? low * width : nil
+        let index = entry.texts.indices.partitionPoint { entry.texts[$0] >= name }
+        return entry[text: index] == name ? index * width : nil
     }
 }

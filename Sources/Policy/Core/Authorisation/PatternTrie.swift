@@ -249,15 +249,15 @@ struct PatternTrie: Sendable {
     /// The child for a level, or -1.
     private func literal(_ level: Slice<UnsafeRawBufferPointer>, among range: Range<Int32>) -> Int32
     {
-        var (low, high) = (Int(range.lowerBound), Int(range.upperBound))
+        let literals = Int(range.lowerBound)..<Int(range.upperBound)
         return bytes.withUnsafeBytes { bytes in
-            while low < high {
-                let middle = (low + high) / 2
-                let text = bytes[edges[middle].text]
-                if text.elementsEqual(level) { return edges[middle].child }
-                if text.lexicographicallyPrecedes(level) { low = middle + 1 } else { high = middle }
+            let index = literals.partitionPoint {
+                !bytes[edges[$0].text].lexicographicallyPrecedes(level)
             }
-            return -1
+            guard index < literals.upperBound, bytes[edges[index].text].elementsEqual(level) else {
+                return -1
+            }
+            return edges[index].child
         }
     }
 }

@@ -139,21 +139,11 @@ struct SortedPairs: Sendable {
     private func position(of key: [UInt8]) -> (page: Int, index: Int) {
         // Loading appends in key order, so try the end first.
         guard let last = pages.last?.last, last.compare(key) >= 0 else { return (pages.count, 0) }
-        let page = Self.firstIndex(below: pages.count) {
+        let page = pages.indices.partitionPoint {
             pages[$0][pages[$0].count - 1].compare(key) >= 0
         }
         let pairs = pages[page]
-        return (page, Self.firstIndex(below: pairs.count) { pairs[$0].compare(key) >= 0 })
-    }
-
-    /// Binary search for the first index at which `holds` is true.
-    private static func firstIndex(below count: Int, where holds: (Int) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if holds(middle) { high = middle } else { low = middle + 1 }
-        }
-        return low
+        return (page, pairs.indices.partitionPoint { pairs[$0].compare(key) >= 0 })
     }
 
     /// The keys whose pairs differ from those in `old`. Pages that both share are skipped.
