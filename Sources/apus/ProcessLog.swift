@@ -77,9 +77,12 @@ final class ProcessLog: Sendable {
         switch format {
         case .text: return "\(time) \(level) \(text)\n"
         case .json:
-            let members = fields.map { ",\"\($0.name)\":" + $0.value.json }.joined()
-            return "{\"time\":\"\(time)\",\"level\":\"\(level)\",\"message\":"
-                + text.quotedForJSON + members + "}\n"
+            var object = JSONObjectWriter()
+            object.add("time", time)
+            object.add("level", "\(level)")
+            object.add("message", text)
+            for field in fields { object.add(field.name, json: field.value.json.utf8) }
+            return object.text + "\n"
         }
     }
 }

@@ -61,6 +61,8 @@ package struct JSONRecords {
         return rest.popFirst()
     }
 
+    /// Finds the end by counting braces. `JSONScanner` stops at the first mistake, so it cannot
+    /// tell an object that does not end from a complete one whose mistake `JSONReader` can name.
     private mutating func object() throws(PolicyFileError) -> Record {
         let (start, line) = (rest, line)
         var (depth, isInString) = (0, false)

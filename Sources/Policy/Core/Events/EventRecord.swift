@@ -112,15 +112,19 @@ public struct EventRecord: Equatable, Sendable {
 
     /// The record as one JSON object.
     public var json: String {
-        var text = "{\"time\":\(milliseconds),\"type\":\"\(name)\""
-        text += ",\"tenant\":" + tenant.quotedForJSON
+        var object = JSONObjectWriter()
+        object.add("time", number: milliseconds)
+        object.add("type", name)
+        object.add("tenant", tenant)
         if let subject {
-            text += ",\"client\":" + CredentialMask.apply(to: subject.clientID).quotedForJSON
-            text += ",\"user\":" + shownUser.quotedForJSON
-            text += ",\"peer\":" + subject.peer.quotedForJSON
-            text += ",\"listener\":" + subject.listener.quotedForJSON
+            object.add("client", CredentialMask.apply(to: subject.clientID))
+            object.add("user", shownUser)
+            object.add("peer", subject.peer)
+            object.add("listener", subject.listener)
         }
-        for field in fields { text += ",\"\(field.name)\":" + field.value.withoutCredentials.json }
-        return text + "}"
+        for field in fields {
+            object.add(field.name, json: field.value.withoutCredentials.json.utf8)
+        }
+        return object.text
     }
 }

@@ -14,6 +14,7 @@ package struct JSONObjectWriter: Sendable {
 
     /// The complete object in UTF-8.
     package var bytes: [UInt8] { written + [UInt8(ascii: "}")] }
+    package var text: String { String(decoding: bytes, as: UTF8.self) }
 
     package mutating func add(_ name: String, _ text: String?) {
         guard let text else { return }
@@ -55,7 +56,10 @@ package struct JSONObjectWriter: Sendable {
         let isPlain = text.utf8.allSatisfy {
             $0 >= 0x20 && $0 < 0x7F && $0 != quote && $0 != UInt8(ascii: "\\")
         }
-        guard isPlain else { return written += text.quotedForJSON.utf8 }
+        guard isPlain else {
+            written += text.quotedForJSON.utf8
+            return
+        }
         written.append(quote)
         written += text.utf8
         written.append(quote)

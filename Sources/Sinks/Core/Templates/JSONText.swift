@@ -9,7 +9,7 @@ enum JSONText {
     static func object(_ members: [Member]) -> String {
         var writer = JSONObjectWriter()
         for case (let name, let json?) in members { writer.add(name, json: json.utf8) }
-        return String(lossy: writer.bytes)
+        return writer.text
     }
 
     static func array(_ items: [String]) -> String { "[" + items.joined(separator: ",") + "]" }
