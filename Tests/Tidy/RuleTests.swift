@@ -187,6 +187,9 @@ struct RuleTests {
             rule: TypeRules.retiredNames, path: "Sources/Base/A+Questions.swift",
             bad: "extension A {", good: "extension A {", goodPath: "Sources/Base/A+Queries.swift"),
         RuleSample(
+            rule: TypeRules.queueRoles, path: "Sources/Inbox/Core/A.swift",
+            bad: "if name.clientID.first != 0 {", good: "if QueueRole(name.clientID).hasWills {"),
+        RuleSample(
             rule: TypeRules.extensionFiles, path: "Perf/Load/Worker+Input.swift",
             bad: "extension LoadWorker {", good: "extension Worker {"),
         RuleSample(

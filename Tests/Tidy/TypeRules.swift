@@ -1,6 +1,6 @@
 /// Rules that keep types small and their names standard.
 enum TypeRules {
-    static let all: [Rule] = [fields, lines, retiredNames, extensionFiles]
+    static let all: [Rule] = [fields, lines, queueRoles, retiredNames, extensionFiles]
 
     // MARK: Stored properties
 
@@ -102,6 +102,23 @@ enum TypeRules {
 
     private static func lineCount(ofTypeAt start: Int, in code: [String]) -> Int {
         code[(start + 1)...].prefix { $0 != "}" }.count { !$0.allSatisfy(\.isWhitespace) }
+    }
+
+    // MARK: Roles
+
+    private static let roleTests = ["clientID", "id", "publisher"].flatMap { name in
+        [".first == 0", ".first != 0", ".starts(with: [0"].map { name + $0 }
+    }
+
+    static let queueRoles = Rule.perFile(
+        "only QueueRole tests a client ID for a zero byte",
+        where: { $0.isSwift && $0.isInSources && $0.components.last != "QueueRole.swift" }
+    ) { file in
+        file.linesWithToken("0").filter { line in
+            roleTests.contains { Tokens.contains(file.code[line - 1], Array($0.utf8)) }
+        }.map {
+            file.violation($0, "tests the first byte of a client ID", "use a property of QueueRole")
+        }
     }
 
     // MARK: Names

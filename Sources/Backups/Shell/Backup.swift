@@ -35,7 +35,7 @@ package struct Backup: RestoreSource {
         }
         try forEachInboxRow { row, record, _ in
             if case .message = row { contents.queuedMessages += 1 }
-            if SinkQueueID.matches(record?.name.clientID ?? []) { return }
+            if QueueRole(record?.name.clientID ?? []).isHiddenFromSessions { return }
             if row == .meta, record?.isPersistentSession == true { contents.sessions += 1 }
             if case .subscription = row { contents.subscriptions += 1 }
         }

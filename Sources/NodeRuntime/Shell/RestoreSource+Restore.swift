@@ -4,6 +4,7 @@ import Broker
 import Dist
 import Inbox
 import KV
+import MQTT
 import NodeAPI
 import Policy
 
@@ -64,7 +65,7 @@ extension RestoreSource {
         // Nobody would read that queue, and once full it would refuse publishers.
         func isOrphan(_ row: InboxRowReader.Row, _ record: InboxRowReader.Record?) -> Bool {
             if case .body = row { return false }
-            guard let id = record?.name.clientID, SinkQueueID.matches(id) else { return false }
+            guard let id = record?.name.clientID, QueueRole(id).hasOrigin else { return false }
             return !origins.contains(id[..<(id.lastIndex(of: UInt8(ascii: "/")) ?? 0)])
         }
         try forEachInboxRow { row, record, _ throws(StoreError) in
@@ -72,7 +73,7 @@ extension RestoreSource {
             inbox.survey(row, of: record)
             guard case .subscription(let subscription) = row, let record else { return }
             let shared = SharedName(subscription.filter)
-            if let shared, record.name.clientID.first != 0 {
+            if let shared, QueueRole(record.name.clientID).joinsGroups {
                 inbox.addMember(record, to: shared.inbox(record.name.tenant))
             }
             let route = Route(

@@ -33,9 +33,10 @@ extension SinkMessage {
 
     /// A sink's origin becomes `$sink/NAME`.
     private static func shown(publisher id: [UInt8]) -> [UInt8] {
-        guard id.first == 0 else { return id }
-        let end = SinkQueueID.matches(id) ? id.lastIndex(of: UInt8(ascii: "/")) : nil
-        return Array(id[..<(end ?? id.count)].drop { $0 == 0 })
+        let role = QueueRole(id)
+        if role.isClient { return id }
+        let end = role.hasOrigin ? id.lastIndex(of: UInt8(ascii: "/")) : nil
+        return Array(QueueRole.displayName(of: id[..<(end ?? id.count)]))
     }
 
     /// Corrects a time that an earlier release has stamped with a cluster time far in the future.

@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// A mutable plan under construction. Responses from several ranges are merged into the draft,
 /// patches are applied, and the result is laid out as a `RoutePlan`.
@@ -351,6 +352,6 @@ extension PlanDraft.Group {
             memberCount: UInt32(members.count - first), ownCount: UInt32(here.count),
             nodeCount: UInt32(here.count + near.count),
             transientCount: UInt32(transients.count), turn: turn, kind: group.kind,
-            isDeclared: stored.contains { $0.clientID.first == 0 })
+            isDeclared: stored.contains { !QueueRole($0.clientID).joinsGroups })
     }
 }

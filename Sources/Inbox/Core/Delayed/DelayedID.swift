@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// Identifies a delayed message within its shard. IDs are in the order of publishing.
 package struct DelayedID: Comparable, Sendable {
@@ -30,15 +31,11 @@ package enum DelayedShards {
     /// What one query returns, besides its first message, and how many entries it examines.
     static let pageBytes = 256 << 10
     static let scannedMax = 65_536
-    private static let prefix = InboxKeys.publisherID(Array("delayed-".utf8))
 
     package static func name(_ shard: Int, of tenant: [UInt8]) -> SessionName {
-        SessionName(tenant: tenant, clientID: prefix + String(shard).utf8)
+        SessionName(tenant: tenant, clientID: QueueRole.delayed.clientID(String(shard).utf8))
     }
 
-    package static func matches(_ id: some Collection<UInt8>) -> Bool {
-        id.first == 0 && id.starts(with: prefix)
-    }
     package static func hash(of topic: [UInt8]) -> UInt32 { UInt32(BucketHash.hash(topic) >> 32) }
     package static func shard(of topicHash: UInt32) -> Int { Int(topicHash) % count }
 }

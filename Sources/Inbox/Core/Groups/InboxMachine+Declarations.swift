@@ -8,7 +8,7 @@ extension InboxMachine {
         _ name: SessionName, _ new: GroupDeclaration, _ position: ApplyPosition,
         _ output: MachineOutput
     ) {
-        guard version >= .budgets, name.clientID.starts(with: "\0$share/".utf8) else {
+        guard version >= .budgets, InboxKeys.isDeclarableGroup(name.clientID) else {
             return output.result.append(status: .malformed)
         }
         output.result.append(status: .ok)

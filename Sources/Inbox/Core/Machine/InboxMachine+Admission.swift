@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Decides whether a queue accepts a message, and whether its publishers must be slowed.
 ///
@@ -75,7 +76,7 @@ extension InboxMachine {
                 sessions[index].pointee.declaration?.applied(to: limits.forGroup) ?? limits.forGroup
         }
         guard sessions[index].pointee.limits != limits else { return }
-        if sessions[index].pointee.isSinkQueue { return }
+        if sessions[index].pointee.role.hasOwnLimits { return }
         sessions[index].pointee.limits = limits
         putMeta(index, output)
     }
@@ -150,7 +151,8 @@ extension InboxMachine {
         let isLarge = terms.mayOutgrowBytes && queue.bytes + UInt64(size) > capacity.bytes
         guard isLong || isLarge, version >= .budgets,
             sessions[index].pointee.declaration?.queueBytes ?? 0 == 0,
-            sessions[index].pointee.hasConnectedSubscriber, !sessions[index].pointee.isSinkQueue
+            sessions[index].pointee.hasConnectedSubscriber,
+            !sessions[index].pointee.role.hasOwnLimits
         else { return }
         if isLong { capacity.messages = UInt64(UInt32.max / 2) }
         if isLarge { capacity.bytes = UInt64(Int64.max) }
@@ -203,7 +205,7 @@ extension InboxMachine {
             queue.congestionLevel = 0
             return false
         }
-        if sessions[index].pointee.isSinkQueue { return capacity.isExceeded(queue) }
+        if sessions[index].pointee.role.delaysOnlyWhenFull { return capacity.isExceeded(queue) }
         if queue.congestionLevel == 0 { queue.congestionLevel = queue.messages - 1 }
         return true
     }
@@ -226,7 +228,7 @@ extension InboxMachine {
         _ index: Int32, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
     ) {
         let session = sessions[index]
-        guard leaderTerm != nil, !session.pointee.isSinkQueue else { return }
+        guard leaderTerm != nil, !session.pointee.role.hasInternalReader else { return }
         func evict(_ address: WorkerAddress, _ token: UInt64, _ epoch: OwnerEpoch) {
             let message = OwnerEvictMessage(
                 session: name(index), ownerEpoch: epoch, connectionToken: token, reason: reason)
@@ -262,7 +264,8 @@ extension InboxMachine {
         progress.newestSequence = session.pointee.nextSequence - 1
         progress.consumed = progress.newestSequence - UInt64(queue.messages)
         let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax, query.tenantLevel)
-        guard session.pointee.hasConnectedSubscriber, !session.pointee.isSinkQueue else {
+        guard session.pointee.hasConnectedSubscriber, !session.pointee.role.delaysOnlyWhenFull
+        else {
             if capacity.isExceeded(queue) { progress.state = .full }
             return
         }

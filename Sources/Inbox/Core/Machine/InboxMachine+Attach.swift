@@ -1,11 +1,13 @@
 import Base
 import KV
+import MQTT
 
 /// Attaches connections to sessions and detaches them.
 extension InboxMachine {
     func attach(_ command: AttachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        let isSink = position.version >= .isolation && SinkQueueID.matches(command.session.clientID)
-        guard command.session.clientID.first != 0 || isSink else {
+        let role = QueueRole(command.session.clientID)
+        let isConnector = position.version >= .isolation && role.acceptsConnectorAttach
+        guard role.isClient || isConnector else {
             return output.result.append(status: .malformed)
         }
         var index = find(command.session)
@@ -13,7 +15,9 @@ extension InboxMachine {
             return output.result.append(status: .staleOwner)
         }
         // A sink makes no claim. It names the next epoch, and only the first to do so attaches.
-        if isSink, index >= 0, command.ownerEpoch.rawValue == sessions[index].pointee.ownerEpoch {
+        if isConnector, index >= 0,
+            command.ownerEpoch.rawValue == sessions[index].pointee.ownerEpoch
+        {
             return output.result.append(status: .staleOwner)
         }
         let isStored = index >= 0 && sessions[index].pointee.kind == .stored

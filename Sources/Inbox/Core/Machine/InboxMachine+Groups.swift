@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Inboxes of shared groups. Messages that no member could accept are queued here and leased to
 /// members as credit becomes available.
@@ -43,7 +44,7 @@ extension InboxMachine {
     func groupJoin(
         _ command: GroupJoinCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard command.group.clientID.first == 0, command.group.clientID.dropFirst().first != 0
+        guard QueueRole(command.group.clientID).acceptsGroupJoin
         else { return output.result.append(status: .malformed) }
         let index = openGroup(command.group, position)
         let extras = extras(index)

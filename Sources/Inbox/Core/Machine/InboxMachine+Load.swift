@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Rebuilds the in-memory state from stored rows when a replica starts or installs a snapshot.
 extension InboxMachine {
@@ -82,7 +83,7 @@ extension InboxMachine {
             addDelayed(
                 .init(id: DelayedID(&suffix), byteCount: row.u32(), topicHash: row.u32()), to: index
             )
-        case .will where DelayedShards.matches(sessions[index].pointee.bytes.clientID):
+        case .will where sessions[index].pointee.role.holdsDelayedMessages:
             beginKey(index, .member)
             loading.skipsUntil = key.array
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.

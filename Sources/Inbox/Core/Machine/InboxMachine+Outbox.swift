@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Outboxes store messages that must survive a node failure until they are fanned out.
 ///
@@ -68,7 +69,7 @@ extension InboxMachine {
     func outboxPublish(
         _ command: OutboxPublishCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard command.publisher.clientID.starts(with: [0, 0]) else {
+        guard QueueRole(command.publisher.clientID).acceptsOutboxPublish else {
             return output.result.append(status: .malformed)
         }
         var index = find(command.publisher)
@@ -153,7 +154,7 @@ extension InboxMachine {
     }
 
     /// The will rows of a record without a client hold delayed messages.
-    func hasWills(_ index: Int32) -> Bool { sessions[index].pointee.bytes.clientID.first != 0 }
+    func hasWills(_ index: Int32) -> Bool { sessions[index].pointee.role.hasWills }
 
     /// Sends an entry to the home worker for fan-out.
     private func emitOutbox(

@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Writes the rows of a session. `InboxMachine+Load` reads them, and Docs/Internals/FORMATS.md
 /// describes their layouts.
@@ -191,7 +192,7 @@ extension InboxMachine {
     func setKind(_ index: Int32, _ kind: Session.Kind) {
         let session = sessions[index]
         let tenant = Int(session.pointee.tenant)
-        if !StreamLayout.matches(session.pointee.bytes.clientID) {
+        if session.pointee.role.countsAsStoredSession {
             if session.pointee.kind == .stored { countStored(tenant, -1) }
             if kind == .stored { countStored(tenant, 1) }
         }

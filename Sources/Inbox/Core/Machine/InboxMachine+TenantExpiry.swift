@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Ends the idle sessions of a tenant on an operator's request.
 extension InboxMachine {
@@ -44,7 +45,7 @@ extension InboxMachine {
     private func isIdle(_ index: Int32, seconds: UInt32) -> Bool {
         let session = sessions[index]
         guard session.pointee.kind == .stored, session.pointee.connection < 0,
-            !session.pointee.isSinkQueue
+            !session.pointee.role.isHiddenFromSessions
         else { return false }
         guard seconds > 0 else { return true }
         guard let since = session.pointee.offlineSince else { return false }

@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Lists and searches the records of a tenant, one bounded page at a time.
 ///
@@ -39,7 +40,7 @@ extension InboxMachine {
     private func meets(_ index: Int32, _ criteria: SessionCriteria, _ cost: inout Int) -> Bool {
         let session = sessions[index]
         let connection = session.pointee.connection
-        guard session.pointee.kind == .stored, !session.pointee.isSinkQueue,
+        guard session.pointee.kind == .stored, !session.pointee.role.isHiddenFromSessions,
             session.pointee.bytes.clientID.starts(with: criteria.clientID),
             criteria.user?.elementsEqual(session.pointee.bytes.principal) != false,
             criteria.isOnline != (connection < 0)

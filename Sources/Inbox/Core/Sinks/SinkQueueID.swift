@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// The pseudo client IDs of the queues of sinks. No client can claim one, because it starts with a
 /// zero byte. They exist from `ClusterVersion.isolation`.
@@ -9,13 +10,11 @@ import Base
 ///   dead letters:  origin/dead
 /// ```
 /// A sink publishes with its origin as the client ID, and never gets those messages back.
-@usableFromInline
 package enum SinkQueueID {
-    @usableFromInline static let prefix = Array("\0$sink/".utf8)
     private static let partitionBytes = "/PP-NN".utf8.count
 
     package static func origin(name: String, number: UInt64) -> [UInt8] {
-        prefix + "\(name)/\(String(number, radix: 36))".utf8
+        QueueRole.sink.clientID("\(name)/\(String(number, radix: 36))".utf8)
     }
 
     /// `count` is at most 99.
@@ -24,12 +23,6 @@ package enum SinkQueueID {
     }
 
     package static func deadLetters(origin: [UInt8]) -> [UInt8] { origin + "/dead".utf8 }
-
-    /// Also true for the partition of a stream.
-    @inlinable
-    package static func matches(_ id: some Collection<UInt8>) -> Bool {
-        id.first == 0 && (id.starts(with: prefix) || id.starts(with: StreamLayout.prefix))
-    }
 
     /// Whether this partition is the only one of its sink, and so takes every topic.
     package static func isOnlyPartition(_ id: UnsafeRawBufferPointer) -> Bool {
@@ -48,10 +41,11 @@ package enum SinkQueueID {
     ) -> Bool {
         guard id.count > partitionBytes else { return false }
         func number(at index: Int) -> Int { Int(id[index] & 15) * 10 + Int(id[index + 1] & 15) }
-        let level = StreamLayout.matches(id) ? StreamLayout.keyLevel(ofPartition: id) : nil
+        let level = QueueRole(id).hasLog ? StreamLayout.keyLevel(ofPartition: id) : nil
         let key = StreamLayout.key(of: topic, level: level)
         guard partition(of: key, among: number(at: id.count - 5)) == number(at: id.count - 2)
         else { return false }
-        return publisher.first != 0 || !publisher.elementsEqual(id.dropLast(partitionBytes))
+        return QueueRole(publisher).isClient
+            || !publisher.elementsEqual(id.dropLast(partitionBytes))
     }
 }

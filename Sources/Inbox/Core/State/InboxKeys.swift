@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// The keys of an inbox range (Docs/Internals/FORMATS.md).
 ///
@@ -129,6 +130,11 @@ package enum InboxKeys {
         [0] + Array(share.utf8) + [0x2F] + group + [0x2F] + filter
     }
 
+    /// Whether an ID is that of a `$share` group. An `$oshare` group cannot be declared.
+    static func isDeclarableGroup(_ id: [UInt8]) -> Bool {
+        id.starts(with: QueueRole.group.clientID("$share/".utf8))
+    }
+
     /// Whether a `groupID` is that of an `$oshare` group.
     package static func isOrderedGroup(_ id: [UInt8]) -> Bool {
         id.count > 2 && id[2] == UInt8(ascii: "o")
@@ -136,7 +142,9 @@ package enum InboxKeys {
 
     /// Returns the pseudo client ID of a publisher without a session, such as the API or a group
     /// that redispatches a message.
-    package static func publisherID(_ name: [UInt8]) -> [UInt8] { [0, 0] + name }
+    package static func publisherID(_ name: [UInt8]) -> [UInt8] {
+        QueueRole.apiPublisher.clientID(name)
+    }
 }
 
 /// Identifies a shared body within its bucket by the range time and log position of the command,

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// One record of the range: a persistent session, a group's inbox, or the state that remains after
 /// one has ended.
@@ -74,6 +75,8 @@ struct Session: ~Copyable {
             storedPolicy = newValue.storedPolicy
         }
     }
+
+    var role: QueueRole { QueueRole(bytes.clientID) }
 
     /// Whether a subscriber is connected according to the replicated state. The subscriber is the
     /// session's client or a member of the group.

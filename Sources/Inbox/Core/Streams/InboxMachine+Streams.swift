@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Defines the partitions of streams, appends to them and trims them. A partition is a persistent
 /// session that has a `StreamLog` instead of a queue. Docs/Internals/FORMATS.md has the rows.
@@ -7,7 +8,7 @@ extension InboxMachine {
     func defineStream(
         _ command: DefineStreamCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard position.version >= .budgets, StreamLayout.matches(command.partition.clientID) else {
+        guard position.version >= .budgets, QueueRole(command.partition.clientID).hasLog else {
             return output.result.append(status: .malformed)
         }
         var index = find(command.partition)

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// What never changes about a stream: the names of its partitions, and the key that divides its
 /// messages among them. Streams exist from `ClusterVersion.budgets`.
@@ -8,9 +9,7 @@ import Base
 /// ```
 /// KK is the key's topic level, or 99 for the whole topic. The rest is as in `SinkQueueID`, because
 /// publishers treat a partition as a sink's queue that is never full.
-@usableFromInline
 package struct StreamLayout: Hashable, Sendable {
-    @usableFromInline static let prefix = Array("\0$stream/".utf8)
     private static var wholeTopic: Int { 99 }
 
     package let name: String
@@ -28,18 +27,13 @@ package struct StreamLayout: Hashable, Sendable {
 
     package var origin: [UInt8] {
         let level = keyLevel ?? Self.wholeTopic
-        return Self.prefix + "\(name)/\(String(number, radix: 36))/\(level / 10)\(level % 10)".utf8
+        return QueueRole.stream.clientID(
+            "\(name)/\(String(number, radix: 36))/\(level / 10)\(level % 10)".utf8)
     }
 
     package func partition(_ number: Int, of tenant: [UInt8]) -> SessionName {
         SessionName(
             tenant: tenant, clientID: SinkQueueID.partition(number, of: partitions, origin: origin))
-    }
-
-    /// Whether a client ID is that of a partition, or the publisher of a replayed message.
-    @inlinable
-    package static func matches(_ id: some Collection<UInt8>) -> Bool {
-        id.first == 0 && id.starts(with: prefix)
     }
 
     static func keyLevel(ofPartition id: UnsafeRawBufferPointer) -> Int? {

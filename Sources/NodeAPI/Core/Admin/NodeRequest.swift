@@ -407,7 +407,7 @@ extension AdminSessionName {
         tenant = try reader.tenant(bytes)
         clientID = try reader.bytes16(bytes)
         // Otherwise a tenant's key could delete the queue of a sink, or change its filters.
-        if SinkQueueID.matches(clientID) { throw ByteShortage() }
+        if QueueRole(clientID).isHiddenFromSessions { throw ByteShortage() }
     }
 }
 

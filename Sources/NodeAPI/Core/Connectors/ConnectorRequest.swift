@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import KV
+import MQTT
 import Policy
 
 /// A request about an inbox record without a client: the queue of a sink or source, the partition
@@ -76,7 +77,7 @@ package struct ConnectorRequest: Equatable, Sendable {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         queue = AdminSessionName(
             tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-        guard queue.clientID.first == 0,
+        guard QueueRole(queue.clientID).acceptsConnectorRequests,
             let kind = Kind(rawValue: try reader.readUInt8(bytes))
         else { throw ByteShortage() }
         switch kind {

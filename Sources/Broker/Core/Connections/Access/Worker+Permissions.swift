@@ -133,7 +133,7 @@ extension Worker {
     private func authorizeDelivery(
         _ message: borrowing Message, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
-        guard StreamLayout.matches(message.publisher) else {
+        guard QueueRole(message.publisher).publishesReplays else {
             return authorizeDelivery(of: message.topicName, qos, session)
         }
         return ReplayFilter.accessTopics(of: message).allSatisfy {

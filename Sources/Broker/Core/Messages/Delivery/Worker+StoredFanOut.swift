@@ -18,8 +18,7 @@ extension Worker {
         receiverList = []
         while list.count < most, let receiver = receivers.next() {
             let id = receiver.clientID
-            // The only routes whose ID starts with a zero byte are those of sinks.
-            guard id.first == 0 else {
+            guard QueueRole(id).isPartitioned else {
                 list.append(receiver)
                 continue
             }

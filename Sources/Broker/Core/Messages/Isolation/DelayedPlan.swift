@@ -222,7 +222,7 @@ final class DelayedPlan {
             let id = [UInt8](clientID)
             let hash = MessageRecord.publisherHash(tenant: tenantName, clientID: id)
             // A sink stores every message, whatever the QoS of its route is.
-            return (SinkQueueID.matches(id) || sample.admits(options, subscriber: hash))
+            return (QueueRole(id).storesEveryQoS || sample.admits(options, subscriber: hash))
                 && !isDelayer(id) ? id : nil
         }
         if index < plan.stored.count {

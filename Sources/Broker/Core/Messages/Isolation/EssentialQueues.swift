@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import MQTT
 import Policy
 
 /// Decides whether a stored queue belongs to an essential subscriber.
@@ -15,9 +16,10 @@ struct EssentialQueues {
         _ clientID: some Collection<UInt8>, _ tenant: TenantSlot,
         _ names: borrowing EssentialSubscribers
     ) -> Bool? {
-        if SinkQueueID.matches(clientID) { return true }
+        let role = QueueRole(clientID)
+        if role.isAlwaysEssential { return true }
         if names.isEmpty { return false }
-        guard clientID.first != 0 else {
+        if role.hasMembers {
             // A group's inbox has the ID `\0$share/NAME/FILTER`.
             let name = clientID.drop { $0 != UInt8(ascii: "/") }.dropFirst()
             return names.contains(name.prefix { $0 != UInt8(ascii: "/") }, as: .group)

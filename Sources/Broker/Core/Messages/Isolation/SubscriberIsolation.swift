@@ -40,7 +40,7 @@ struct SubscriberIsolation: ~Copyable {
         of clientID: some Collection<UInt8>, _ tenant: TenantSlot, _ policy: SessionQueuePolicy,
         now: Instant
     ) -> FullQueueRule.Receiver {
-        guard policy.isolates || SinkQueueID.matches(clientID) else { return .standard }
+        guard policy.isolates || QueueRole(clientID).isAlwaysEssential else { return .standard }
         let isEssential = policy.isEssential(clientID, tenant, essential)
         if isEssential != true, budgets.hasIsolated(in: tenant, now: now),
             budgets.isolation(of: SubscriberKey(tenant, clientID: clientID), now: now) != nil

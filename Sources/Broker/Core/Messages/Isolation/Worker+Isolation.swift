@@ -2,6 +2,7 @@ import Base
 import Dist
 import Inbox
 import KV
+import MQTT
 import Policy
 
 /// The `isolate` policy: a slow subscriber may delay its publishers, but it may keep messages from
@@ -40,7 +41,7 @@ extension Worker {
                 .send(from: address, to: worker, sendBuffer)
         case .queue(let clientID, let place):
             let name = SessionName(tenant: tenants.name(of: entry.tenant), clientID: clientID)
-            let isGroup = clientID.first == 0 && !SinkQueueID.matches(clientID)
+            let isGroup = QueueRole(clientID).hasMembers
             let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
             _ = sendQuery(
                 .inbox, InboxKeys.routingKey(name),

@@ -26,12 +26,12 @@ extension AdminHandler {
         guard let first = Self.position(list.cursor) else {
             return respond(ticket, .refused(.malformed))
         }
-        // A client ID that starts with a zero byte names an internal record, not a session.
+        // The caller must not name an internal record by its generated client ID.
         let name =
             isGroup
             ? SharedName(list.pattern)?.inbox(list.tenant.bytes)
             : SessionName(tenant: list.tenant.bytes, clientID: list.pattern)
-        guard let name, name.clientID.count <= UInt16.max, list.pattern.first != 0 else {
+        guard let name, name.clientID.count <= UInt16.max, QueueRole(list.pattern).isClient else {
             return respond(ticket, .refused(.notFound))
         }
         sendQuery(

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import MQTT
 import Policy
 
 /// Counts and logs the message drops that inboxes report.
@@ -15,7 +16,7 @@ extension Worker {
             return
         }
         // The reader of a sink's queue is no client, so only its dropped messages are reported.
-        let isSink = SinkQueueID.matches(dropped.session.clientID)
+        let isSink = QueueRole(dropped.session.clientID).hasInternalReader
         let reason: DropReason =
             switch dropped.reason {
             case .messageExpired: .expired

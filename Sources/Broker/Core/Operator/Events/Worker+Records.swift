@@ -62,8 +62,7 @@ extension Worker {
                 return record(session, because: cause, event)
             }
         }
-        // The name of a group's inbox begins with a zero byte.
-        let name = String(decoding: clientID.drop { $0 == 0 }, as: UTF8.self)
+        let name = String(decoding: QueueRole.displayName(of: clientID), as: UTF8.self)
         var record = EventRecord(
             milliseconds: wallTime.milliseconds, tenant: tenants[tenant].pointee.name.text,
             subject: EventSubject(

@@ -1,10 +1,10 @@
-import Inbox
+import MQTT
 import Policy
 
 extension Event {
     /// The cause if the event concerns the size of a sink's queue, which no tenant setting limits.
     func cause(inQueue clientID: [UInt8]) -> EventCause? {
-        guard SinkQueueID.matches(clientID) else { return nil }
+        guard QueueRole(clientID).hasOwnLimits else { return nil }
         if kind == .queueNearlyFull {
             return EventCause(
                 "the sink's queue has three quarters of its queueBytes or of its share of the disk")

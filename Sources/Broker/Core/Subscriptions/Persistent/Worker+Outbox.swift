@@ -71,7 +71,7 @@ extension Worker {
             (command.source, task.holdsLane) = (ready.source, true)
             return store(command, tenant, .outbox(task))
         }
-        if DelayedShards.matches(ready.publisher.clientID) {
+        if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
             return startDelayed(ready.record, task, tenant)
         }
         let will = ready.isWill ? MessageEnvelope(ready.record) : nil

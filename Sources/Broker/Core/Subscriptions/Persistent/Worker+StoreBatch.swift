@@ -15,10 +15,10 @@ extension Worker {
     ) -> Int? {
         let (tenant, publisher) = (session.pointee.tenant, session.pointee.publisherHash)
         let record = tenants[tenant]
-        // The partitions of a sink, whose IDs start with a zero byte, divide the topics.
         let id = plan.string(plan.stored[0].clientID)
+        let isPartitioned = QueueRole(id).isPartitioned
         guard run.first.qos != .atMostOnce, plan.ownTokens.isEmpty, plan.addresses.isEmpty,
-            plan.groups.isEmpty, id.first != 0 || SinkQueueID.isOnlyPartition(id),
+            plan.groups.isEmpty, !isPartitioned || SinkQueueID.isOnlyPartition(id),
             !isolation.plans.isObserving, !nodeLoad.isDiskFull, fanOuts.stored.isEmpty,
             record.pointee.settings.persistentFanoutMax > 0,
             record.pointee.settings.persistentFanoutBytesMax >= WorkerLimits.sharedPayloadMin,
@@ -44,7 +44,7 @@ extension Worker {
             inserts.following = packets
             let receiverCount = storeNext(.max, of: &receivers, &first, &progress)
             inserts.following = nil
-            metrics.storedOut &+= UInt64((id.first == 0 ? 1 : receiverCount) * packets.count)
+            metrics.storedOut &+= UInt64((isPartitioned ? 1 : receiverCount) * packets.count)
         }
         if progress.tracker == nil { finish(progress.origin, .success) }
         return batch.end

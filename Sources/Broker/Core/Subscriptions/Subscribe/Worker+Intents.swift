@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import MQTT
 import Policy
 
 /// Executes the intents of sessions that are not connected here. These are route changes that an
@@ -55,7 +56,8 @@ extension Worker {
         _ intent: IntentReadyMessage.Intent, _ session: SessionName, _ task: IntentTask
     ) {
         // The route of a declared group is not that of a member.
-        guard let shared = SharedName(intent.subscription.filter), session.clientID.first != 0
+        guard let shared = SharedName(intent.subscription.filter),
+            QueueRole(session.clientID).joinsGroups
         else { return }
         let group = shared.inbox(session.tenant)
         let member = GroupMemberName.stored(session.clientID, incarnation: intent.incarnation)

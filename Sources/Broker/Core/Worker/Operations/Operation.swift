@@ -198,12 +198,12 @@ final class InsertTask {
     /// Whether the receivers get the message because they share a subscription.
     var isShared = false
 
-    /// Whether a receiver is a shared group. The ID of a group's inbox begins with a zero byte.
+    /// Whether a receiver is a shared group.
     func isForGroup(_ receiver: Int) -> Bool {
-        receivers[receiver].first == 0 && !isForSink(receiver)
+        QueueRole(receivers[receiver]).hasMembers
     }
 
-    func isForSink(_ receiver: Int) -> Bool { SinkQueueID.matches(receivers[receiver]) }
+    func isForSink(_ receiver: Int) -> Bool { QueueRole(receivers[receiver]).delaysOnlyWhenFull }
 
     /// The drop reason for a full queue. A session's full queue is caused by its client. A group's
     /// full inbox means that none of its members is consuming.

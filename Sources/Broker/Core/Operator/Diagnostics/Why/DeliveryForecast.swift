@@ -214,8 +214,7 @@ struct DeliveryForecast {
         guard let isolation, settings.slowConsumerPolicy == .isolate, !isEssential else {
             return nil
         }
-        // The name of a group's inbox begins with a zero byte.
-        let subject = check.name.clientID.first == 0 ? "group" : "client"
+        let subject = QueueRole(check.name.clientID).isClient ? "client" : "group"
         return Finding(
             "isolated", .mayPrevent,
             "For another \(isolation.components.seconds) s, the \(subject) is isolated: "
