@@ -9,6 +9,9 @@ import Base
 package struct StoredAPIKey: StoredRecord {
     package static let kind = StoredKind.apiKey
     static let digestBytes = 32
+    private static let timeBytes = MemoryLayout<UInt64>.size
+    /// The digest, the role and the time of creation, which every record has.
+    private static let requiredBytes = digestBytes + 1 + timeBytes
 
     /// The tenant that the key is limited to; nil for the whole cluster.
     package var tenant: TenantName?
@@ -62,7 +65,7 @@ package struct StoredAPIKey: StoredRecord {
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
-        guard value.count >= Self.digestBytes + 9,
+        guard value.count >= Self.requiredBytes,
             let role = APIRole.allCases.first(where: { $0.storedByte == value[Self.digestBytes] })
         else { return nil }
         let createdAt = UInt64(bigEndianBytes: value[(Self.digestBytes + 1)...])

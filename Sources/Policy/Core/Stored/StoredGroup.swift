@@ -40,20 +40,35 @@ package struct StoredGroup: StoredRecord {
     }
 
     package var value: [UInt8] {
-        let form: [UInt8] = [strategy.code, keepsWithoutMembers ? 1 : 0, isDeleted ? 1 : 0]
-        return [ageMilliseconds, UInt64(queueBytes)].flatMap(\.bigEndianBytes) + form + filter.utf8
+        var writer = ByteWriter()
+        writer.append(bigEndian: ageMilliseconds)
+        writer.append(bigEndian: UInt64(queueBytes))
+        writer.append(strategy.code)
+        writer.append(keepsWithoutMembers ? 1 : 0)
+        writer.append(isDeleted ? 1 : 0)
+        return writer.array + filter.utf8
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
-        guard let tenant = key.tenant, value.count > 19 else { return nil }
-        self.init(
-            String(decoding: key.name, as: UTF8.self), in: tenant,
-            filter: String(decoding: value[19...], as: UTF8.self))
-        age = .milliseconds(UInt64(bigEndianBytes: value[...]))
-        queueBytes = Int(clamping: UInt64(bigEndianBytes: value[8...]))
-        (strategy, keepsWithoutMembers, isDeleted) = (
-            GroupStrategy(code: value[16]), value[17] != 0, value[18] != 0
-        )
-        guard problem == nil else { return nil }
+        guard let tenant = key.tenant else { return nil }
+        let name = String(decoding: key.name, as: UTF8.self)
+        let decoded = value.withRawSpan { try? Self(name, in: tenant, decoding: $0) }
+        guard let decoded, decoded.problem == nil else { return nil }
+        self = decoded
+    }
+
+    private init(_ name: String, in tenant: TenantName, decoding value: RawSpan)
+        throws(ByteShortage)
+    {
+        self.name = name
+        self.tenant = tenant
+        var reader = ByteReader(value)
+        age = .milliseconds(try reader.readUInt64(value))
+        queueBytes = Int(clamping: try reader.readUInt64(value))
+        strategy = GroupStrategy(code: try reader.readUInt8(value))
+        keepsWithoutMembers = try reader.readUInt8(value) != 0
+        isDeleted = try reader.readUInt8(value) != 0
+        guard !reader.isAtEnd else { throw ByteShortage() }
+        filter = value.string(try reader.take(reader.remaining))
     }
 }

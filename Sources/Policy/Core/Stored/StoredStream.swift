@@ -16,6 +16,8 @@ package struct StoredStream: StoredRecord {
     /// The partitions of all streams, and of those of one tenant.
     package static let clusterPartitionsMax = 1_024
     package static let tenantPartitionsMax = 256
+    /// The stored key level of a stream whose key is the whole topic.
+    private static let wholeTopic = 255
 
     package let tenant: TenantName
     package let name: String
@@ -49,24 +51,41 @@ package struct StoredStream: StoredRecord {
     }
 
     package var value: [UInt8] {
-        let sizes = [number, ageMilliseconds, UInt64(bytes)].flatMap(\.bigEndianBytes)
-        let form: [UInt8] = [UInt8(partitions), UInt8(keyLevel ?? 255), isDeleted ? 1 : 0]
-        let head = sizes + form + createdAt.milliseconds.bigEndianBytes
-        return head + topics.joined(separator: "\0").utf8
+        var writer = ByteWriter()
+        writer.append(bigEndian: number)
+        writer.append(bigEndian: ageMilliseconds)
+        writer.append(bigEndian: UInt64(bytes))
+        writer.append(UInt8(partitions))
+        writer.append(UInt8(keyLevel ?? Self.wholeTopic))
+        writer.append(isDeleted ? 1 : 0)
+        writer.append(bigEndian: createdAt.milliseconds)
+        return writer.array + topics.joined(separator: "\0").utf8
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
-        guard let tenant = key.tenant, value.count > 35 else { return nil }
-        self.init(
-            String(decoding: key.name, as: UTF8.self), in: tenant,
-            number: UInt64(bigEndianBytes: value[...]),
-            topics: value[35...].split(separator: 0).map { String(decoding: $0, as: UTF8.self) })
-        createdAt = WallTime(milliseconds: UInt64(bigEndianBytes: value[27...]))
-        age = .milliseconds(UInt64(bigEndianBytes: value[8...]))
-        bytes = Int(clamping: UInt64(bigEndianBytes: value[16...]))
-        (partitions, keyLevel, isDeleted) = (
-            Int(value[24]), value[25] == 255 ? nil : Int(value[25]), value[26] != 0
-        )
-        guard problem == nil else { return nil }
+        guard let tenant = key.tenant else { return nil }
+        let name = String(decoding: key.name, as: UTF8.self)
+        let decoded = value.withRawSpan { try? Self(name, in: tenant, decoding: $0) }
+        guard let decoded, decoded.problem == nil else { return nil }
+        self = decoded
+    }
+
+    private init(_ name: String, in tenant: TenantName, decoding value: RawSpan)
+        throws(ByteShortage)
+    {
+        self.name = name
+        self.tenant = tenant
+        var reader = ByteReader(value)
+        number = try reader.readUInt64(value)
+        age = .milliseconds(try reader.readUInt64(value))
+        bytes = Int(clamping: try reader.readUInt64(value))
+        partitions = Int(try reader.readUInt8(value))
+        let level = Int(try reader.readUInt8(value))
+        keyLevel = level == Self.wholeTopic ? nil : level
+        isDeleted = try reader.readUInt8(value) != 0
+        createdAt = WallTime(milliseconds: try reader.readUInt64(value))
+        guard !reader.isAtEnd else { throw ByteShortage() }
+        let filters = value.array(try reader.take(reader.remaining))
+        topics = filters.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 }
