@@ -80,9 +80,10 @@ extension InboxMachine {
         for index in work where !extras(index).outbox.isEmpty {
             pending.insert(extras(index).outboxOrigin)
         }
-        for index in groupRecords where sessions[index].pointee.extras?.taken.isEmpty == false {
+        for index in groupRecords where sessions[index].pointee.extras?.group.taken.isEmpty == false
+        {
             let group = name(index).clientID
-            for taken in extras(index).taken {
+            for taken in extras(index).group.taken {
                 pending.insert(PendingSources.identity(ofEntry: taken.sequence, inGroup: group))
             }
         }

@@ -38,12 +38,12 @@ final class DeclaredGroup {
 extension Session {
     /// Nil unless the record is a declared group.
     var declaration: GroupDeclaration? {
-        guard let declaration = extras?.declared?.declaration, !declaration.isWithdrawn else {
+        guard let declaration = extras?.group.declared?.declaration, !declaration.isWithdrawn else {
             return nil
         }
         return declaration
     }
 
     /// Whether a group's messages must never be at two members at once.
-    var hasKeys: Bool { extras?.declared?.barriers.isEmpty == false }
+    var hasKeys: Bool { extras?.group.declared?.barriers.isEmpty == false }
 }

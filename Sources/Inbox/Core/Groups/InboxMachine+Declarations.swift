@@ -13,13 +13,13 @@ extension InboxMachine {
         }
         output.result.append(status: .ok)
         let known = find(name)
-        let declared = (known < 0 ? nil : extras(known).declared) ?? DeclaredGroup()
+        let declared = (known < 0 ? nil : extras(known).group.declared) ?? DeclaredGroup()
         guard new.revision > declared.declaration.revision,
             known < 0 || extras(known).intents.isEmpty
         else { return }
         let index = openGroup(name, position)
         declared.replace(with: new, nextSequence: sessions[index].pointee.nextSequence, at: time)
-        extras(index).declared = declared
+        extras(index).group.declared = declared
         beginKey(index, .declaration)
         beginValue()
         declared.encode(into: &value)
@@ -31,15 +31,16 @@ extension InboxMachine {
         putMeta(index, output)
         putCounters(index, output)
         schedule(index)
-        if extras(index).members.isEmpty { lastMemberLeft(index, position, output) }
+        if extras(index).group.members.isEmpty { lastMemberLeft(index, position, output) }
     }
 
     func removeWithdrawnDeclaration(_ index: Int32, _ output: MachineOutput) {
-        guard sessions[index].pointee.extras?.declared?.removalTime ?? .max <= time.milliseconds
+        guard
+            sessions[index].pointee.extras?.group.declared?.removalTime ?? .max <= time.milliseconds
         else { return }
         beginKey(index, .declaration)
         delete(output)
-        extras(index).declared = nil
+        extras(index).group.declared = nil
     }
 
     func declaration(of name: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
@@ -49,7 +50,7 @@ extension InboxMachine {
             writer.append(status: .ok)
             writer.append(
                 bigEndian: extras?.intents.isEmpty == true
-                    ? extras?.declared?.declaration.revision ?? 0 : 0)
+                    ? extras?.group.declared?.declaration.revision ?? 0 : 0)
         }
     }
 }

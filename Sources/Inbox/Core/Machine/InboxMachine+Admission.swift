@@ -308,8 +308,8 @@ extension InboxMachine {
             return output.result.append(status: .noSession)
         }
         output.result.append(status: .ok)
-        guard extras(index).hasConnectedMember != command.hasConnectedMember else { return }
-        extras(index).hasConnectedMember = command.hasConnectedMember
+        guard extras(index).group.hasConnectedMember != command.hasConnectedMember else { return }
+        extras(index).group.hasConnectedMember = command.hasConnectedMember
         sessions[index].pointee.queue?.congestionLevel = 0
         putMeta(index, output)
         // Members may have connected or disconnected while the command was being committed.

@@ -94,7 +94,7 @@ extension InboxMachine {
             if fence.node != options.home.node {
                 session.pointee.leases?.removeStored(lostWith: fence)
             }
-            let lost = (session.pointee.extras?.members ?? []).filter {
+            let lost = (session.pointee.extras?.group.members ?? []).filter {
                 InboxMember($0).map { $0.node == fence.node && $0.epoch <= fence.epoch } ?? false
             }
             var exists = true

@@ -49,11 +49,12 @@ extension InboxMachine {
         let index = openGroup(command.group, position)
         let extras = extras(index)
         let session = sessions[index]
-        if !extras.hasMember(command.member) {
-            guard extras.members.count < (command.isSole ? 1 : InboxLimits.groupMembersMax) else {
+        if !extras.group.hasMember(command.member) {
+            guard extras.group.members.count < (command.isSole ? 1 : InboxLimits.groupMembersMax)
+            else {
                 return output.result.append(status: .quotaExceeded)
             }
-            extras.members.insert(command.member, at: extras.memberIndex(command.member))
+            extras.group.addMember(command.member)
             session.pointee.leases?.membersChanged()
             beginKey(index, .member, command.member)
             beginValue()
@@ -82,13 +83,13 @@ extension InboxMachine {
         _ index: Int32, _ member: [UInt8], _ position: ApplyPosition, _ output: MachineOutput
     ) -> Int {
         let extras = extras(index)
-        if extras.hasMember(member) {
-            extras.members.remove(at: extras.memberIndex(member))
+        if extras.group.hasMember(member) {
+            extras.group.removeMember(member)
             beginKey(index, .member, member)
             delete(output)
         }
         removeTaken(index, by: member, output)
-        let left = extras.members.count
+        let left = extras.group.members.count
         sessions[index].pointee.leases?.remove(member)
         if left == 0 { lastMemberLeft(index, position, output) }
         return left
@@ -103,7 +104,7 @@ extension InboxMachine {
         if !declaration.keepsWithoutMembers {
             reportDropped(index, .groupEnded, removeQueue(index, output), output)
         }
-        extras(index).hasConnectedMember = false
+        extras(index).group.hasConnectedMember = false
         putCounters(index, output)
         putMeta(index, output)
         schedule(index)
@@ -116,7 +117,7 @@ extension InboxMachine {
         let dropped = removeQueue(index, output)
         reportDropped(index, .groupEnded, dropped, output)
         sessions[index].pointee.leases = nil
-        extras(index).hasConnectedMember = false
+        extras(index).group.hasConnectedMember = false
         setKind(index, .residue)
         putCounters(index, output)
         schedule(index)
@@ -126,7 +127,7 @@ extension InboxMachine {
     /// Drops the entries taken by a member whose session has ended. The member may have sent them,
     /// so no other member may get them [MQTT-4.8.2-5].
     private func removeTaken(_ index: Int32, by member: [UInt8], _ output: MachineOutput) {
-        let taken = extras(index).taken.filter { $0.member == member }
+        let taken = extras(index).group.taken.filter { $0.member == member }
         for one in taken {
             if let at = sessions[index].pointee.queue?.index(of: one.sequence) {
                 removeEntry(index, at, output)
@@ -137,7 +138,7 @@ extension InboxMachine {
 
     /// Removes the record of which member has taken an entry.
     func clearTaker(_ index: Int32, _ sequence: UInt64, _ output: MachineOutput) {
-        extras(index).removeTaken(sequence)
+        extras(index).group.removeTaken(sequence)
         beginKey(index, .inFlight, sequence)
         delete(output)
     }
@@ -145,7 +146,7 @@ extension InboxMachine {
     func groupTake(_ command: GroupTakeCommand, _ output: MachineOutput) {
         guard let index = group(command.group, output) else { return }
         let extras = extras(index)
-        guard extras.hasMember(command.member) else {
+        guard extras.group.hasMember(command.member) else {
             return output.result.append(status: .notAuthorised)
         }
         var result = BatchResult(statuses: [])
@@ -166,9 +167,11 @@ extension InboxMachine {
             endLease(index, sequence)
             return .noSession
         }
-        if let taker = extras.taker(of: sequence) { return taker == member ? .ok : .duplicate }
+        if let taker = extras.group.taker(of: sequence) {
+            return taker == member ? .ok : .duplicate
+        }
         queue.take(at: at)
-        extras.addTaken(.init(sequence: sequence, member: member))
+        extras.group.addTaken(.init(sequence: sequence, member: member))
         beginKey(index, .inFlight, sequence)
         beginValue()
         value.append(queue.entries[at].flags)
@@ -201,7 +204,7 @@ extension InboxMachine {
         let index = find(credit.group)
         guard index >= 0, sessions[index].pointee.kind == .group else { return }
         if credit.credit > 0 {
-            guard extras(index).hasMember(credit.member) else { return }
+            guard extras(index).group.hasMember(credit.member) else { return }
             let leases =
                 sessions[index].pointee.leases
                 ?? GroupLeases(isOrdered: InboxKeys.isOrderedGroup(credit.group.clientID))
@@ -282,8 +285,8 @@ extension InboxMachine {
         let queue = sessions[index].pointee.queue
         // A group that keeps messages without members always expects one more member.
         let expected = sessions[index].pointee.declaration?.keepsWithoutMembers == true ? 1 : 0
-        var rest = leases.takeUnreadable(memberCount: extras.members.count + expected) {
-            extras.taker(of: $0)
+        var rest = leases.takeUnreadable(memberCount: extras.group.members.count + expected) {
+            extras.group.taker(of: $0)
         }[...]
         reportDropped(index, .notAuthorized, rest.count { queue?.index(of: $0) != nil }, output)
         while !rest.isEmpty {
@@ -309,8 +312,9 @@ extension InboxMachine {
         guard mayLease(index), let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
-            !leases.waits(entry.sequence, at: extras(index).declared?.barriers ?? []),
-            case .member(let best) = leases.candidate(for: entry, awaited: extras(index).members)
+            !leases.waits(entry.sequence, at: extras(index).group.declared?.barriers ?? []),
+            case .member(let best) = leases.candidate(
+                for: entry, awaited: extras(index).group.members)
         else { return false }
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
@@ -348,7 +352,7 @@ extension InboxMachine {
             add(entry, of: index, to: &page)
             return true
         }
-        let barriers = extras(index).declared?.barriers ?? []
+        let barriers = extras(index).group.declared?.barriers ?? []
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
         scan: while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
@@ -358,10 +362,10 @@ extension InboxMachine {
                 // message yet.
                 var member: Int?
                 if entry.isReleased {
-                    member = extras(index).taker(of: entry.sequence).flatMap(leases.position)
+                    member = extras(index).group.taker(of: entry.sequence).flatMap(leases.position)
                 } else {
                     switch leases.candidate(
-                        for: entry, awaited: awaitsAbsent ? extras(index).members : nil)
+                        for: entry, awaited: awaitsAbsent ? extras(index).group.members : nil)
                     {
                     case .member(let best): member = best
                     case .wait: break scan

@@ -78,7 +78,7 @@ extension InboxMachine {
         case .streamHead, .streamSegment, .streamSlot, .streamMessage:
             if let next = loadStream(index, kind, &suffix, &row) { loading.skipsUntil = next }
         case .replay: extras(index).replays.append(StoredReplay(&row))
-        case .declaration: extras(index).declared = DeclaredGroup(&row)
+        case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:
             addDelayed(
                 .init(id: DelayedID(&suffix), byteCount: row.u32(), topicHash: row.u32()), to: index
@@ -87,7 +87,7 @@ extension InboxMachine {
             beginKey(index, .member)
             loading.skipsUntil = key.array
         case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
-        case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
+        case .member: extras(index).group.loadMember([UInt8](suffix.slice(suffix.remaining)))
         case .idempotency:
             let extras = extras(index)
             let mark = SessionExtras.IdempotencyMark(
@@ -113,7 +113,7 @@ extension InboxMachine {
         session.pointee.limits = QueueLimits(&row)
         epochMax = max(epochMax, session.pointee.ownerEpoch)
         setKind(index, kind)
-        if flags & 64 != 0 { extras(index).hasConnectedMember = true }
+        if flags & 64 != 0 { extras(index).group.hasConnectedMember = true }
         if flags & 1 != 0 {
             setAttached(
                 index,
@@ -208,7 +208,7 @@ extension InboxMachine {
         let queue = queue(index)
         if let at = queue.index(of: sequence) {
             queue.take(at: at)
-            extras(index).addTaken(
+            extras(index).group.addTaken(
                 .init(sequence: sequence, member: [UInt8](row.slice(row.remaining))))
         } else {
             queue.insertSorted(

@@ -52,7 +52,7 @@ extension InboxMachine {
         beginValue()
         let will = session.pointee.extras?.will
         value.append(session.pointee.kind.rawValue)
-        let hasConnectedMember = session.pointee.extras?.hasConnectedMember == true
+        let hasConnectedMember = session.pointee.extras?.group.hasConnectedMember == true
         value.append(
             (session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0)
                 | (hasConnectedMember ? 64 : 0))

@@ -92,7 +92,7 @@ extension InboxMachine {
                 lines.append("\(intent.subscription) \(intent.carrier)")
             }
             lines.append("\(extras.inbound) \(Array(extras.sources.all)) \(extras.outbox)")
-            lines.append("\(extras.taken) \(extras.members)")
+            lines.append("\(extras.group.taken) \(extras.group.members)")
             if let will = extras.will { lines.append("\(will)") }
             if let discarded = extras.discarded { lines.append("\(discarded)") }
         }

@@ -89,7 +89,7 @@ extension InboxMachine {
         let online = session.pointee.leases?.members ?? []
         var group = GroupSummary()
         group.name = [UInt8](session.pointee.bytes.clientID.dropFirst())
-        group.members = UInt32(session.pointee.extras?.members.count ?? 0)
+        group.members = UInt32(session.pointee.extras?.group.members.count ?? 0)
         group.onlineMembers = UInt32(online.count)
         group.leasedMessages = UInt32(clamping: online.reduce(0) { $0 + $1.held.count })
         if let queue = session.pointee.queue {

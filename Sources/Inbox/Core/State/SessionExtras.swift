@@ -78,12 +78,6 @@ final class SessionExtras {
         var isQueueFull = false
     }
 
-    /// A group's QoS 2 message that is durably assigned to one member.
-    struct Taken: Equatable {
-        var sequence: UInt64
-        var member: [UInt8]
-    }
-
     /// Rows of a queue that has ended, which are deleted in steps.
     struct DiscardedRows: Equatable {
         var sequences: Range<UInt64>
@@ -92,8 +86,6 @@ final class SessionExtras {
     }
 
     var discarded: DiscardedRows?
-    /// Set by `GroupPresenceCommand`.
-    var hasConnectedMember = false
     var will: Will?
     /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
     /// receivers with every entry.
@@ -106,15 +98,10 @@ final class SessionExtras {
     var inbound: [Inbound] = []
     var intents = IntentList()
     var sources = SourceMarks()
-    /// The names of the group's members, sorted.
-    var members: [[UInt8]] = []
-    /// Sorted by sequence number.
-    var taken: [Taken] = []
     /// Sorted by expiry.
     var idempotency: [IdempotencyMark] = []
     /// Set if the record is the partition of a stream.
     var stream: StreamLog?
-    var declared: DeclaredGroup?
     /// Set while the record is a shard with delayed messages.
     var delayed: DelayedIndex?
     /// In no particular order.
@@ -125,6 +112,8 @@ final class SessionExtras {
     var emittedThrough: UInt64 = 0
     /// Leader only: when outbox entries were last sent for fan-out, in range time.
     var emittedAt: UInt64 = 0
+    /// Empty unless the record is a shared group. The small fields below fill its padding.
+    var group = GroupRecord()
     /// Leader only: whether a read of outbox records is in flight.
     var isReadingOutbox = false
     /// Leader only: an administrator has published the will of a connection whose publishes may
@@ -136,57 +125,13 @@ final class SessionExtras {
 
     var hasWork: Bool { !outbox.isEmpty || !intents.isEmpty }
     var isEmpty: Bool {
-        will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && members.isEmpty
-            && idempotency.isEmpty && taken.isEmpty && discarded == nil && stream == nil
-            && replays.isEmpty && declared == nil && delayed == nil
+        will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
+            && idempotency.isEmpty && discarded == nil && stream == nil
+            && replays.isEmpty && delayed == nil
     }
 
     /// When the next delayed message enters the outbox, unless that is full.
     var delayedDue: UInt64 {
         outbox.count < DelayedShards.outboxMax ? delayed?.first?.id.dueAt ?? .max : .max
-    }
-
-    /// Returns the index of a name in `members`, or the index at which to insert it.
-    func memberIndex(_ name: [UInt8]) -> Int {
-        var low = 0
-        var high = members.count
-        while low < high {
-            let middle = (low + high) / 2
-            if members[middle].lexicographicallyPrecedes(name) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low
-    }
-
-    func hasMember(_ name: [UInt8]) -> Bool {
-        let at = memberIndex(name)
-        return at < members.count && members[at] == name
-    }
-
-    /// Returns the index of an entry in `taken`, or the index at which to insert it.
-    private func takenIndex(_ sequence: UInt64) -> Int {
-        var low = 0
-        var high = taken.count
-        while low < high {
-            let middle = (low + high) / 2
-            if taken[middle].sequence < sequence { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
-
-    func addTaken(_ one: Taken) { taken.insert(one, at: takenIndex(one.sequence)) }
-
-    /// The member that has taken an entry.
-    func taker(of sequence: UInt64) -> [UInt8]? {
-        let at = takenIndex(sequence)
-        return at < taken.count && taken[at].sequence == sequence ? taken[at].member : nil
-    }
-
-    func removeTaken(_ sequence: UInt64) {
-        let at = takenIndex(sequence)
-        if at < taken.count, taken[at].sequence == sequence { taken.remove(at: at) }
     }
 }

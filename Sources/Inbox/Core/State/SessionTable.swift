@@ -81,7 +81,7 @@ struct Session: ~Copyable {
     /// Whether a subscriber is connected according to the replicated state. The subscriber is the
     /// session's client or a member of the group.
     var hasConnectedSubscriber: Bool {
-        connection >= 0 || kind == .group && extras?.hasConnectedMember == true
+        connection >= 0 || kind == .group && extras?.group.hasConnectedMember == true
     }
 
     /// When the session expires. Nil if it is attached or never expires.
