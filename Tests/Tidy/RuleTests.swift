@@ -173,12 +173,10 @@ struct RuleTests {
             bad: type("WorkerShell", fields: workerFields - 1),
             good: type("WorkerShell", fields: workerFields)),
         RuleSample(
-            rule: TypeRules.lines, path: "Sources/Broker/Worker.swift",
-            bad: worker(lines: workerLines + 1), good: worker(lines: workerLines)),
-        RuleSample(
-            rule: TypeRules.lines, path: "Sources/Broker/Core/Worker.swift",
-            bad: worker(lines: workerLines - TypeRules.lineSlack - 1),
-            good: worker(lines: workerLines)),
+            rule: TypeRules.workerOwners, path: "Sources/Broker/Core/A.swift",
+            bad: "final class Feature {\n    @OwningWorker var worker: Worker",
+            good: "final class Rebalancer {\n    enum A {}\n    @OwningWorker var worker: Worker",
+            line: 2),
         RuleSample(
             rule: TypeRules.retiredNames, path: "Sources/Base/A.swift",
             bad: "struct A {\n    enum LogDoor {", good: "struct A {\n    let doorCount = 0",
@@ -199,18 +197,6 @@ struct RuleTests {
     ]
 
     private static let workerFields = TypeRules.fieldCeilings["WorkerShell"] ?? 0
-
-    private static let workerLines = TypeRules.lineCeilings["Worker"] ?? 0
-
-    /// A `Worker` with `lines` lines of code in its declaration, an extension and a feature, and
-    /// with lines that do not count.
-    private static func worker(lines: Int) -> String {
-        "final class Worker {\n    // A comment\n\n    let first = 0\n}\n"
-            + "final class Feature {\n    @OwningWorker var worker: Worker\n}\n"
-            + "extension Worker {\n"
-            + (2..<lines).map { "    private func method\($0)() {}\n" }.joined()
-            + "}\nextension Worker.Part {\n    func other() {}\n}\n"
-    }
 
     /// A type with `fields` stored properties, and with members that are not stored properties.
     private static func type(_ name: String, fields: Int) -> String {

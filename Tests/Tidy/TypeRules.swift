@@ -1,17 +1,19 @@
 /// Rules that keep types small and their names standard.
 enum TypeRules {
-    static let all: [Rule] = [fields, lines, queueRoles, retiredNames, extensionFiles]
+    static let all: [Rule] = [fields, workerOwners, queueRoles, retiredNames, extensionFiles]
 
     // MARK: Stored properties
 
     static let fieldsMax = 25
 
     /// The larger types, each with its exact number of stored properties. A number may only fall.
-    /// The types in `lineCeilings` are limited by their lines instead.
     static let fieldCeilings = [
         "RangeReplica": 38, "WorkerShell": 29, "ConsensusMachine": 29, "LoopState": 28,
         "MembershipMachine": 26, "LinkMachine": 26,
     ]
+
+    /// These types hold one field for each of their components, so a new component adds a field.
+    private static let composedTypes: Set = ["Worker", "InboxMachine", "RangeHost"]
 
     /// Flat records of options or counters have one field per entry, and no invariant to protect.
     private static let recordEndings = [
@@ -23,7 +25,7 @@ enum TypeRules {
     ) { file in
         file.code.indices.compactMap { index in
             guard let name = NamingRules.declaredType(file.code[index])?.name,
-                !recordEndings.contains(where: name.hasSuffix), lineCeilings[name] == nil
+                !recordEndings.contains(where: name.hasSuffix), !composedTypes.contains(name)
             else { return nil }
             let count = storedPropertyCount(ofTypeAt: index, in: file.code)
             let problem = "\(name) has \(count) stored properties"
@@ -57,51 +59,31 @@ enum TypeRules {
         return !isComputed || Tokens.words(line).contains { $0 == "didSet" || $0 == "willSet" }
     }
 
-    // MARK: Lines
+    // MARK: References to the worker
 
-    /// The types that extensions spread over many files, each with its most lines of code. Comments
-    /// and empty lines do not count. `Worker` includes every type with an `OwningWorker`.
-    static let lineCeilings = ["Worker": 12_850, "InboxMachine": 4_870, "RangeHost": 2_622]
-    /// A ceiling must follow its type down once the type is this much smaller.
-    static let lineSlack = 100
+    /// A type with an `OwningWorker` can reach all of the worker's state, so it is in effect a part
+    /// of `Worker`.
+    private static let typesWithWorker: Set = [
+        "AdminHandler", "FlapDetector", "Rebalancer", "SourceSurvey", "StreamReaders",
+    ]
 
-    static let lines = Rule(name: "a large type stays within its lines") { repository in
-        lineCeilings.sorted { $0.key < $1.key }.compactMap { name, ceiling in
-            let names = [name] + (name == "Worker" ? callersOfWorker(repository.sources) : [])
-            let parts = repository.sources.flatMap { file in
-                file.code.indices.filter { index in
-                    names.contains { opensType($0, file.code[index]) }
-                }
-                .map { (file, $0) }
-            }
-            let count = parts.reduce(0) { $0 + lineCount(ofTypeAt: $1.1, in: $1.0.code) }
-            guard let (file, index) = parts.first, count > ceiling || count < ceiling - lineSlack
-            else { return nil }
+    static let workerOwners = Rule.perFile(
+        "only listed types hold an OwningWorker", where: { $0.isSwift && $0.module == "Broker" }
+    ) { file in
+        file.linesWithToken("@OwningWorker").compactMap { line in
+            let name = enclosingType(ofLine: line, in: file.code) ?? "an unknown type"
+            guard !typesWithWorker.contains(name) else { return nil }
             return file.violation(
-                index + 1, "\(name) has \(count) lines of code, and its ceiling is \(ceiling)",
-                count > ceiling
-                    ? "move rules into the type that owns their state"
-                    : "lower its entry in TypeRules.lineCeilings")
+                line, "\(name) holds an OwningWorker",
+                "pass it the values that it needs, and return its decisions")
         }
     }
 
-    private static func callersOfWorker(_ files: [SourceFile]) -> [String] {
-        files.flatMap { file in
-            file.linesWithToken("@OwningWorker").compactMap { line in
-                file.code[..<line].compactMap { NamingRules.declaredType($0)?.name }.last
-            }
-        }
-    }
-
-    /// Whether a line declares or extends the type at the top level of its file.
-    private static func opensType(_ name: String, _ line: String) -> Bool {
-        guard line.first != " ", line.last != "}", !line.contains("\(name).") else { return false }
-        let extended = Tokens.words(line).drop { $0 != "extension" }.dropFirst().first
-        return extended == name || NamingRules.declaredType(line)?.name == name
-    }
-
-    private static func lineCount(ofTypeAt start: Int, in code: [String]) -> Int {
-        code[(start + 1)...].prefix { $0 != "}" }.count { !$0.allSatisfy(\.isWhitespace) }
+    /// The nearest type above a line that is indented less. `line` counts from 1.
+    private static func enclosingType(ofLine line: Int, in code: [String]) -> String? {
+        func indent(_ text: String) -> Int { text.prefix { $0 == " " }.count }
+        let outer = code[..<line].filter { indent($0) < indent(code[line - 1]) }
+        return outer.compactMap { NamingRules.declaredType($0)?.name }.last
     }
 
     // MARK: Roles
