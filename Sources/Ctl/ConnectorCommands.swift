@@ -195,7 +195,9 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
         private func replayAll(_ api: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath(collection, name, "dead-letters", "replay")
-            var (total, kept, left) = (0, 0, Int.max)
+            var total = 0
+            var kept = 0
+            var left = Int.max
             while left > 0 {
                 let response = try api.send(.post, path.with(["count": "\(left)"]))
                 let before = total + kept

@@ -61,7 +61,8 @@ struct DefinitionFile {
     private mutating func add(
         _ record: JSONRecords.Record, _ role: StoredConnector.Role, name: String?
     ) throws(CtlError) {
-        let (json, place) = (record.json, "\(record.line.path):\(record.line.number)")
+        let json = record.json
+        let place = "\(record.line.path):\(record.line.number)"
         guard let chosen = name ?? json["name"]?.text, let definition = json["definition"],
             let role = StoredConnector.Role(rawValue: json["role"]?.text ?? role.rawValue),
             let isPaused = (json["paused"] ?? .flag(false)).flag

@@ -43,7 +43,8 @@ struct DelayedCommand: ParsableCommand {
                 throw CtlError(.usage, "give an ID, --topic or --all")
             }
             if let id { try api.send(.delete, tenant.add(to: APIPath("delayed", id))) }
-            var (count, isComplete) = id == nil ? (0, false) : (1, true)
+            var count = id == nil ? 0 : 1
+            var isComplete = id != nil
             while !isComplete {
                 let path = tenant.add(to: APIPath("delayed")).with([
                     "topic": topic, "all": all ? "true" : nil,

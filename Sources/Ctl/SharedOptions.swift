@@ -76,7 +76,8 @@ struct PageOptions: ParsableArguments {
     ) throws(CtlError) -> CtlReport {
         guard limit > 0 else { throw CtlError(.usage, "--limit must be at least 1") }
         var (items, cursor) = ([JSONValue](), cursor)
-        var (missing, hasGap) = ([JSONValue](), false)
+        var missing: [JSONValue] = []
+        var hasGap = false
         repeat {
             let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
             let page = try client.send(.get, path.with(["limit": "\(count)", "cursor": cursor]))

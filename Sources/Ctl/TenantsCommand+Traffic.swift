@@ -13,7 +13,9 @@ extension TenantsCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             var pages = PageOptions()
-            (pages.all, pages.limit, pages.cursor) = (true, ranking.limit, nil)
+            pages.all = true
+            pages.limit = ranking.limit
+            pages.cursor = nil
             let all = try pages.list(client, APIPath("tenants").with(["rates": "true"]), [:])
             let rows = try all.json.items("items").map {
                 ($0["rates"] ?? [:]).adding(["name": $0["name"], "connections": $0["connections"]])

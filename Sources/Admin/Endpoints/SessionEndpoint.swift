@@ -88,9 +88,8 @@ enum SessionEndpoint {
         var body = SessionBody(session, of: name.tenant, subscriptions: subscriptions)
         guard let owner = session.owner else { return .json(body) }
         await addConnection(name, owner, to: &body, request.client)
-        let (client, connection) = (
-            request.client, AdminConnectionName(session: name, token: owner.token)
-        )
+        let client = request.client
+        let connection = AdminConnectionName(session: name, token: owner.token)
         if case .traffic(let traffic) = await client.outcome(
             of: .traffic(connection), at: owner.address)
         {

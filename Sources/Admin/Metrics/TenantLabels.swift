@@ -30,9 +30,8 @@ final class TenantLabels: Sendable {
         reported.withLock { last in
             others.events.merge(last.events, uniquingKeysWith: max)
             others.drops.merge(last.drops, uniquingKeysWith: max)
-            (others.bytesIn, others.bytesOut) = (
-                max(others.bytesIn, last.bytesIn), max(others.bytesOut, last.bytesOut)
-            )
+            others.bytesIn = max(others.bytesIn, last.bytesIn)
+            others.bytesOut = max(others.bytesOut, last.bytesOut)
             last = others
         }
         return [others] + listed

@@ -124,10 +124,8 @@ package final class NodeMonitor: Sendable {
         rounds.rules.tracker.now = now
         if let metrics, let last = rounds.last {
             let seconds = Double((now - last.at).nanoseconds) / 1e9
-            let (readings, mark) = (
-                gateway.serviceMetrics.readings,
-                (time.milliseconds + interval / 10) / interval * interval
-            )
+            let readings = gateway.serviceMetrics.readings
+            let mark = (time.milliseconds + interval / 10) / interval * interval
             var sample = MetricsSample(from: last.metrics, to: metrics, seconds: seconds)
             sample.addSinks(readings, delivered: &rounds.delivered, seconds: seconds)
             samples.append(sample.entry(at: mark))

@@ -20,7 +20,8 @@ final class KeyUseRecorder: Sendable {
             let found = client.adminGateway.configuration.snapshot.apiKey(
                 caller.name, in: caller.tenant)
         else { return }
-        let (now, last) = (WallTime.current, found.record.lastUsedAt?.milliseconds ?? 0)
+        let now = WallTime.current
+        let last = found.record.lastUsedAt?.milliseconds ?? 0
         guard now.milliseconds >= last &+ Self.precisionMilliseconds,
             begin(found.record.key, until: client.deadline)
         else { return }

@@ -176,7 +176,8 @@ final class KafkaSource: SourceConnector {
         if offset < next.offset {
             return "\(subject) has gone back from offset \(next.offset) to \(offset)"
         }
-        var (low, high) = (offset, offset)
+        var low = offset
+        var high = offset
         _ =
             next.isStored
             ? call.query_watermark_offsets(

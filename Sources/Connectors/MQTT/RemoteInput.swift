@@ -130,7 +130,10 @@ struct RemoteInput {
     }
 
     private mutating func hold(_ received: Received, size: Int) {
-        if received.packetID == 0, isFull, dropsWhenFull { return dropped += 1 }
+        if received.packetID == 0, isFull, dropsWhenFull {
+            dropped += 1
+            return
+        }
         messages.append(received)
         messageBytes += size + Self.overheadBytes
         largestBytes = max(largestBytes, size)
@@ -154,7 +157,8 @@ struct RemoteInput {
         }
         let payload = bytes.extracting(min(reader.offset + propertyBytes, reader.end)..<reader.end)
         var message = SinkMessage(topic: topic, payload: payload.array)
-        (message.qos, message.retain) = (packetID == 0 ? .atMostOnce : .atLeastOnce, flags & 1 != 0)
+        message.qos = packetID == 0 ? .atMostOnce : .atLeastOnce
+        message.retain = flags & 1 != 0
         return (packetID, message)
     }
 

@@ -120,7 +120,9 @@ final class RemoteSession {
         }
         // Without DISCONNECT, the will reports that the bridge is down.
         socket?.close(disconnects: stateTopic == nil)
-        (socket, state.isConnected, state.refusal) = (nil, false, nil)
+        socket = nil
+        state.isConnected = false
+        state.refusal = nil
     }
 
     /// A batch without messages that reports what was lost since the last call.
@@ -182,7 +184,8 @@ final class RemoteSession {
     private func subscribe(to wanted: [BridgedTopics.Mapping], _ socket: RemoteSocket)
         throws(ConnectorFailure)
     {
-        (refused, state.refusal) = (([], Deadline.now + Self.subscribeRetry), nil)
+        refused = ([], Deadline.now + Self.subscribeRetry)
+        state.refusal = nil
         for start in stride(from: 0, to: wanted.count, by: Self.filtersPerSubscribe) {
             let part = wanted[start...].prefix(Self.filtersPerSubscribe)
             let request = SubscribeRequest(

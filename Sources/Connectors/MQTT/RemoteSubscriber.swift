@@ -39,7 +39,8 @@ final class RemoteSubscriber {
         _ login: RemoteLogin, _ address: IPAddress, _ version: ProtocolVersion, _ deadline: Deadline
     ) throws(ConnectorFailure) -> RemoteSocket? {
         var options = ConnectOptions()
-        (options.timeout, options.tls) = (login.timeout, login.tls)
+        options.timeout = login.timeout
+        options.tls = login.tls
         options.serverName = login.address.host
         // The default Receive Maximum is the largest, but mosquitto applies only an explicit one.
         var packet = ConnectPacket(

@@ -10,13 +10,15 @@ struct PagedExport {
     var header = ""
 
     func run(_ client: APIClient, line: (JSONValue) -> [UInt8]) throws(CtlError) -> CtlReport {
-        var (count, start) = (0, Array(header.utf8))
+        var count = 0
+        var start = Array(header.utf8)
         do throws(CtlError) {
             try client.forEachPage(method, path) { items throws(CtlError) in
                 do { try Terminal.write(start + items.flatMap(line)) } catch {
                     throw CtlError(.outcomeUnknown, "cannot write to standard output: \(error)")
                 }
-                (count, start) = (count + items.count, [])
+                count += items.count
+                start = []
             }
         } catch {
             throw count == 0

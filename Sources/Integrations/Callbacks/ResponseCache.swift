@@ -36,7 +36,8 @@ package struct ResponseCache<Value: Sendable>: Sendable {
         }
         newerBytes += bytes
         guard newerBytes >= bytesMax / 2 else { return nil }
-        (olderBytes, newerBytes) = (newerBytes, 0)
+        olderBytes = newerBytes
+        newerBytes = 0
         return entries.rotate()
     }
 }

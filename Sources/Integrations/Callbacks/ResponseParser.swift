@@ -56,9 +56,8 @@ struct ResponseParser: Sendable {
     }
 
     private func connack(_ document: ExactJSON) throws(Failure) -> ConnackAdditions? {
-        let (information, object) = (
-            document["responseInformation"]?.nonNull, document["userProperties"]?.nonNull
-        )
+        let information = document["responseInformation"]?.nonNull
+        let object = document["userProperties"]?.nonNull
         guard information != nil || object != nil else { return nil }
         let pairs = (object?.members ?? [:]).compactMap { name, value in
             value.text.map { (name.text, $0) }

@@ -110,7 +110,8 @@ final class PublicKey: @unchecked Sendable {
             return rsa(modulus: number("n", of: key), exponent: number("e", of: key))
         }
         if EVP_PKEY_is_a(key, "ED25519") == 1 {
-            var (bytes, count) = ([UInt8](repeating: 0, count: 32), 32)
+            var bytes = [UInt8](repeating: 0, count: 32)
+            var count = 32
             return EVP_PKEY_get_raw_public_key(key, &bytes, &count) == 1 ? ed25519(bytes) : nil
         }
         var group = [CChar](repeating: 0, count: 64)

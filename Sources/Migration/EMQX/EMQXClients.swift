@@ -81,7 +81,8 @@ struct EMQXClients {
 
     /// The only text that a regular expression matches, or nil.
     private static func literal(_ pattern: Substring) -> String? {
-        var (rest, text) = (pattern.unicodeScalars[...], "")
+        var rest = pattern.unicodeScalars[...]
+        var text = ""
         while var scalar = rest.popFirst() {
             if "^$.|?*+()[]{}".unicodeScalars.contains(scalar) { return nil }
             if scalar == "\\" {

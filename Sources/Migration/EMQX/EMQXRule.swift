@@ -46,7 +46,8 @@ struct EMQXRule {
         guard ["publish", "subscribe", "all", "pubsub"].contains(action) else {
             throw line.error("has an unknown action", "write publish, subscribe or all")
         }
-        (publishes, subscribes) = (action != "subscribe", action != "publish")
+        publishes = action != "subscribe"
+        subscribes = action != "publish"
         for option in term.pair?.value.items ?? [] {
             let words = option.pair?.value.items.map { $0.word ?? "" } ?? []
             if option.pair?.name == "qos", !words.isEmpty,

@@ -87,7 +87,8 @@ package struct EMQXRuleFile {
     private mutating func subscriptions(_ topic: EMQXRule.Topic, _ rule: EMQXRule)
         throws(PolicyFileError) -> [String]
     {
-        let (filter, isEverything) = (topic.filter, Self.everything.contains(topic.filter))
+        let filter = topic.filter
+        let isEverything = Self.everything.contains(topic.filter)
         if isEverything, topic.isLiteral, !rule.isAllowing {
             denialOfEverything = rule.line
             return []

@@ -19,7 +19,8 @@ struct ErlangReader {
     mutating func next() throws(PolicyFileError) -> (term: ErlangTerm, line: TextLine)? {
         skipSpace()
         guard !rest.isEmpty else { return nil }
-        let (line, term) = (line, try term(depth: 0))
+        let line = line
+        let term = try term(depth: 0)
         guard take(".") else { throw line.error("the rule does not end with '.'", "add it") }
         return (term, line)
     }

@@ -137,7 +137,8 @@ struct DynamicSecurityRules {
     /// `rule` for only those topics that `scope` matches too, or nil if there are none. A
     /// placeholder may equal any name, so it is taken to do so only if `rule` denies.
     private static func cut(_ rule: Rule, to scope: Rule) -> Rule? {
-        var (left, right) = (rule.levels[...], scope.levels[...])
+        var left = rule.levels[...]
+        var right = scope.levels[...]
         guard left[0].hasPrefix("$") == right[0].hasPrefix("$") else { return nil }
         var result = Rule(levels: [], allows: rule.allows)
         while left.first != "#", right.first != "#" {

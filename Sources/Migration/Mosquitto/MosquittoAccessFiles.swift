@@ -8,7 +8,8 @@ struct MosquittoAccessFiles {
     private(set) var isDynamic = false
 
     init(_ section: MosquittoSection) throws(PolicyFileError) {
-        var (passwords, rules) = (section.all("password_file"), section.all("acl_file"))
+        var passwords = section.all("password_file")
+        var rules = section.all("acl_file")
         for plugin in section.all("plugin") + section.all("global_plugin") {
             func file(_ name: String) throws(PolicyFileError) -> [MosquittoOption] {
                 let found = section.all("plugin_opt_" + name)
@@ -31,7 +32,8 @@ struct MosquittoAccessFiles {
                 "is a second source of users or rules, and Apus cannot combine them",
                 "migrate a copy of the configuration that has only one")
         }
-        (self.passwords, self.rules) = (passwords.first, rules.first)
+        self.passwords = passwords.first
+        self.rules = rules.first
     }
 
     static func refusal(_ option: MosquittoOption) -> PolicyFileError {

@@ -120,7 +120,8 @@ struct MosquittoImport {
             }
             if !isBridged { count("messages left out because their bridge lacks the topic", topic) }
             guard isBridged, var entry = entry(for: delivery) else { continue }
-            (entry.qos, entry.packetID) = (1, nil)
+            entry.qos = 1
+            entry.packetID = nil
             queues[record.partition(of: topic)].entries.append(entry)
             bridgedMessages += 1
         }

@@ -85,7 +85,8 @@ struct MosquittoLimits {
             guard let size = sizes.max(), size > standard, settings[name] == nil else { return }
             settings[name] = min(2 * size, most)
         }
-        let (clients, messages) = (database.clients, database.messages)
+        let clients = database.clients
+        let messages = database.messages
         let topics = (messages.map(\.topic) + clients.flatMap { $0.subscriptions.map(\.filter) })
             .filter { $0.count >= standard.topicLevelsMax }
         let depths = topics.map { $0.count { $0 == UInt8(ascii: "/") } + 1 }

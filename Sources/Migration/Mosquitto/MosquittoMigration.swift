@@ -79,7 +79,8 @@ package struct MosquittoMigration {
 
     private mutating func read(_ choice: Database) throws -> MosquittoDatabase {
         let broker = configuration.broker
-        let (isPersistent, pidFile) = (try broker["persistence"]?.flag(), broker["pid_file"])
+        let isPersistent = try broker["persistence"]?.flag()
+        let pidFile = broker["pid_file"]
         let folder = broker["persistence_location"].map { $0.value + "/" } ?? ""
         var path = files.locate(folder + (broker["persistence_file"]?.value ?? "mosquitto.db"))
         switch choice {
@@ -146,7 +147,8 @@ package struct MosquittoMigration {
     {
         var remote = (bridge["remote_clientid"] ?? bridge["clientid"])?.value
         if remote == nil, let header = bridge["connection"] {
-            let (prefix, suffix) = ("local.".utf8, ".\(header.words.first ?? "")".utf8)
+            let prefix = "local.".utf8
+            let suffix = ".\(header.words.first ?? "")".utf8
             func matches(_ id: [UInt8]) -> Bool {
                 id.starts(with: prefix) && id.suffix(suffix.count).elementsEqual(suffix)
             }

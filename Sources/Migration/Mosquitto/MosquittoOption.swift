@@ -74,7 +74,9 @@ struct MosquittoOption {
                 "is not an option of mosquitto",
                 closest.map { "did you mean '\($0)'?" } ?? "correct or remove the line")
         }
-        (self.name, self.scope, self.line) = (name, scope, line)
+        self.name = name
+        self.scope = scope
+        self.line = line
         value = String(line.text.unicodeScalars[word.endIndex...]).trimmed
         guard !value.isEmpty else { throw line.error("has no value", "write: \(name) VALUE") }
     }

@@ -26,7 +26,8 @@ package struct JSONRecords {
     package static func read(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [Record] {
         try ForeignFile.refuse(bytes, path: path)
         var reader = JSONRecords(path: path, rest: SecretFile.utf8(bytes)[...])
-        var (records, isInList) = ([Record](), false)
+        var records: [Record] = []
+        var isInList = false
         while let byte = reader.rest.first {
             if byte == UInt8(ascii: "{") {
                 records += try unwrapped(reader.object())
@@ -64,8 +65,10 @@ package struct JSONRecords {
     /// Finds the end by counting braces. `JSONScanner` stops at the first mistake, so it cannot
     /// tell an object that does not end from a complete one whose mistake `JSONReader` can name.
     private mutating func object() throws(PolicyFileError) -> Record {
-        let (start, line) = (rest, line)
-        var (depth, isInString) = (0, false)
+        let start = rest
+        let line = line
+        var depth = 0
+        var isInString = false
         repeat {
             guard let byte = take() else {
                 throw line.error("has an object that does not end", "check its quotes and braces")

@@ -17,8 +17,10 @@ package struct SubscriptionFile {
     package private(set) var warnings = FileWarnings()
 
     package init(_ bytes: [UInt8], path: String, user: String?) throws(PolicyFileError) {
-        var (rows, ignored) = ([SubscriptionRow](), Set([""]))
-        var (users, members) = ([ExactName: ExactName](), Set<ExactName>())
+        var rows: [SubscriptionRow] = []
+        var ignored = Set([""])
+        var users: [ExactName: ExactName] = [:]
+        var members: Set<ExactName> = []
         for (line, cells) in try Self.entries(UserFile.text(bytes, path: path), path: path) {
             let row = try SubscriptionRow(cells, line, user: user)
             for (name, _) in cells

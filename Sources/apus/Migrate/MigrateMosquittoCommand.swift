@@ -58,7 +58,8 @@ struct MigrateMosquittoCommand: ParsableCommand {
 
     /// apus.yaml comes last, so that an interrupted migration cannot be served.
     private func write(_ migration: MosquittoMigration) throws {
-        let (files, yaml) = (migration.output.files, migration.output.yaml)
+        let files = migration.output.files
+        let yaml = migration.output.yaml
         do {
             try Directory.create(output + "/secrets")
             for (name, bytes) in files { try FileBytes.replace(output + "/" + name, with: bytes) }

@@ -39,7 +39,8 @@ enum DelayedEndpoint {
 
     private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "topic", "limit", "cursor")
-        let (topic, limit) = (try topic(request), try request.limit())
+        let topic = try topic(request)
+        let limit = try request.limit()
         let start = request.query("cursor").flatMap { DelayedMessages.ID($0) }
         guard start != nil || request.query("cursor") == nil else {
             throw .badRequest("queryInvalid", "'cursor' must be that of an earlier response")
@@ -47,7 +48,8 @@ enum DelayedEndpoint {
         let page = try await run(request) { try $0.list(topic: topic, from: start, limit: limit) }
         let items = page.items.map {
             var body = QueuedMessageBody($0.message)
-            (body.id, body.dueAt) = ($0.id.description, $0.dueAt.milliseconds)
+            body.id = $0.id.description
+            body.dueAt = $0.dueAt.milliseconds
             return body
         }
         return .json(

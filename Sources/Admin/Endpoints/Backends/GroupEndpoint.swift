@@ -14,7 +14,8 @@ enum GroupEndpoint {
     ]
 
     private static func find(_ request: AdminRequest) throws(Problem) -> Versioned<StoredGroup> {
-        let (name, tenant) = (request.parameters[0], try request.tenant())
+        let name = request.parameters[0]
+        let tenant = try request.tenant()
         guard let found = try request.storedConfiguration().group(name, in: tenant) else {
             throw .notFound("declared group '\(name)' of tenant '\(tenant)'")
         }

@@ -93,9 +93,9 @@ enum RequestEndpoint {
             for message in messages {
                 var reply = AdminMessage(topic: message.topic)
                 reply.properties = AdminProperties(encoded: message.properties) ?? AdminProperties()
-                (reply.payload, reply.publisher, reply.qos) = (
-                    message.payload, message.clientID, message.qos
-                )
+                reply.payload = message.payload
+                reply.publisher = message.clientID
+                reply.qos = message.qos
                 reply.publishedAt = message.time.milliseconds
                 if [nil, command.properties.correlationData].contains(
                     reply.properties.correlationData)

@@ -86,7 +86,8 @@ enum TenantEndpoint {
         let stored = try request.storedConfiguration()
         let table = request.configurationStore.tenants.snapshot
         let active = try await ActiveTenants(from: start, limit: limit + 1, request.client)
-        var (responses, samples) = (active.responses, [JournalEntry]?.none)
+        var responses = active.responses
+        var samples: [JournalEntry]?
         if try request.flag("rates") == true {
             let recent = try await request.client.askEveryNode(
                 .journal(.tenantSamples, from: UsageEndpoint.recentTime(request)))

@@ -18,7 +18,8 @@ struct QueuedMessageBody: Encodable {
     let payload, payloadBase64: String?
 
     init(_ queued: AdminQueuedMessage) {
-        let (message, properties) = (queued.message, queued.message.properties)
+        let message = queued.message
+        let properties = queued.message.properties
         topic = message.topic.text
         publisher = message.publisher.text
         qos = message.qos.rawValue

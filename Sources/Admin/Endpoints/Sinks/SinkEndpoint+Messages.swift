@@ -50,9 +50,8 @@ extension SinkEndpoint {
         let letter = try await run(request) {
             try $0.deadLetter(request.parameters[1], of: record)
         }
-        let (message, properties) = (
-            letter.message, AdminProperties(encoded: letter.message.properties)
-        )
+        let message = letter.message
+        let properties = AdminProperties(encoded: letter.message.properties)
         let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
             ["name": .text(pair.name.text), "value": .text(pair.value.text)]
         }

@@ -17,13 +17,13 @@ extension StreamEndpoint {
         guard [nil, "oldest", "newest"].contains(request.query("order")) else {
             throw invalid("order", "oldest or newest")
         }
-        (query.isNewestFirst, query.messagesMax) = (
-            request.query("order") == "newest", try request.limit()
-        )
+        query.isNewestFirst = request.query("order") == "newest"
+        query.messagesMax = try request.limit()
         let record = try find(request).record
         let page = try await run(request) { [query] in
             var search = try StreamSearch(query, in: record, $0)
-            var (items, bytes) = ([JSONValue](), 0)
+            var items: [JSONValue] = []
+            var bytes = 0
             while items.count < query.messagesMax, bytes < pageBytes, let found = try search.next()
             {
                 items.append(json(found))
@@ -41,9 +41,8 @@ extension StreamEndpoint {
         guard let since = WallTime(moment: String(start), now: request.wallTime) else {
             throw invalid("start", momentForms)
         }
-        (query.start, query.until) = (
-            "\(since.milliseconds)", query.until ?? request.wallTime.advanced(bySeconds: 1)
-        )
+        query.start = "\(since.milliseconds)"
+        query.until = query.until ?? request.wallTime.advanced(bySeconds: 1)
         let field: NumericField
         do { field = try NumericField(request.query("field") ?? "payload") } catch {
             throw invalid("field", "a field such as payload.temperature, but it \(error.problem)")
@@ -89,9 +88,8 @@ extension StreamEndpoint {
         guard query.until != nil || request.query("until") == nil else {
             throw invalid("until", momentForms)
         }
-        (query.start, query.cursor) = (
-            request.query("start") ?? query.start, request.query("cursor")
-        )
+        query.start = request.query("start") ?? query.start
+        query.cursor = request.query("cursor")
         return query
     }
 
@@ -117,10 +115,8 @@ extension StreamEndpoint {
 
     private static func json(_ found: StreamSearch.Found) -> JSONValue {
         let message = found.message
-        let (text, properties) = (
-            String(validating: message.payload, as: UTF8.self),
-            AdminProperties(encoded: message.properties)
-        )
+        let text = String(validating: message.payload, as: UTF8.self)
+        let properties = AdminProperties(encoded: message.properties)
         let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
             ["name": .text(pair.name.text), "value": .text(pair.value.text)]
         }

@@ -23,7 +23,8 @@ enum StreamEndpoint {
     ]
 
     static func find(_ request: AdminRequest) throws(Problem) -> Versioned<StoredStream> {
-        let (name, tenant) = (request.parameters[0], try request.tenant())
+        let name = request.parameters[0]
+        let tenant = try request.tenant()
         guard let found = try request.storedConfiguration().stream(name, in: tenant) else {
             throw .notFound("stream '\(name)' of tenant '\(tenant)'")
         }
@@ -62,7 +63,8 @@ enum StreamEndpoint {
     private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         try request.requireJSON()
-        let (tenant, condition) = (try request.tenant(), try request.condition())
+        let tenant = try request.tenant()
+        let condition = try request.condition()
         let record: StoredStream
         do {
             record = try StoredStream(
@@ -77,14 +79,16 @@ enum StreamEndpoint {
 
     private static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let (record, condition) = (try find(request).record, try request.condition())
+        let record = try find(request).record
+        let condition = try request.condition()
         try await run(request) { try $0.delete(record, if: condition) }
         return .nothing
     }
 
     private static func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let (record, before) = (try find(request).record, try request.decode(Purge.self).before)
+        let record = try find(request).record
+        let before = try request.decode(Purge.self).before
         let text = before.text ?? before.integer.map(String.init) ?? ""
         let time = WallTime(moment: text, now: request.wallTime)
         guard time != nil || text == "now" else { throw .member("before", "now, " + momentForms) }

@@ -16,7 +16,8 @@ enum RetainedTransfer {
     /// A page is the response of one range, which bounds its bytes.
     private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter", "limit", "cursor")
-        let (list, client) = (try RetainedEndpoint.selection(request), request.client)
+        let list = try RetainedEndpoint.selection(request)
+        let client = request.client
         guard case .retained(let page, let cursor) = try await client.data(.retained(list)) else {
             throw Problem(.unavailable)
         }
@@ -28,7 +29,8 @@ enum RetainedTransfer {
             var item = RetainedDetail(message, expiresAt: expiresAt)
             // In JSON, a control character takes six bytes.
             if message.payload.count(where: { $0 < 0x20 }) > message.payload.count / 4 {
-                (item.payload, item.payloadBase64) = (nil, message.payload.base64)
+                item.payload = nil
+                item.payloadBase64 = message.payload.base64
             }
             items.append(item)
         }
@@ -47,11 +49,13 @@ enum RetainedTransfer {
 
     private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "keepExisting")
-        let (tenant, client) = (try request.tenant(), request.client)
+        let tenant = try request.tenant()
+        let client = request.client
         let keepsExisting = try request.flag("keepExisting") == true
         let items = try request.decode(ImportBody.self).retained
         try Problem.checkImportSize("retained", items.count)
-        var (publishes, topics) = ([AdminPublish](), Set<[UInt8]>())
+        var publishes: [AdminPublish] = []
+        var topics: Set<[UInt8]> = []
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 guard item.tenant == nil else { throw .member("tenant", "in the query") }
@@ -60,7 +64,8 @@ enum RetainedTransfer {
                 guard topics.insert(message.topic).inserted else {
                     throw .member("topic", "unique")
                 }
-                (message.retain, message.publisher) = (true, RetainOnlyPublisher.clientID)
+                message.retain = true
+                message.publisher = RetainOnlyPublisher.clientID
                 publishes.append(AdminPublish(tenant: tenant, message: message))
             } catch {
                 throw error.about("retained", index)
@@ -78,7 +83,8 @@ enum RetainedTransfer {
     private static func store(_ publish: AdminPublish, keepsExisting: Bool, _ client: AdminClient)
         async throws(Problem) -> ImportOutcome
     {
-        let (new, subject) = (publish.message, "topic '\(publish.message.topic.text)'")
+        let new = publish.message
+        let subject = "topic '\(publish.message.topic.text)'"
         do throws(Problem) {
             let old = try await find(new.topic, publish.tenant, client)?.message
             if let old {

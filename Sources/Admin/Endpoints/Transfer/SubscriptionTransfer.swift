@@ -87,7 +87,8 @@ enum SubscriptionTransfer {
 
     private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let (tenant, client) = (try request.tenant(), request.client)
+        let tenant = try request.tenant()
+        let client = request.client
         let items = try request.decode(ImportBody.self).subscriptions
         try Problem.checkImportSize("subscriptions", items.count)
         var sessions: [Wanted] = []

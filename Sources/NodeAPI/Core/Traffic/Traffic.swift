@@ -53,7 +53,8 @@ extension MetricsSnapshot.Tenant {
         var traffic = Traffic()
         traffic.messagesIn = events[EventKind.disted.rawValue] ?? 0
         traffic.messagesOut = pushes.reduce(0) { $0 &+ (events[$1.rawValue] ?? 0) }
-        (traffic.bytesIn, traffic.bytesOut) = (bytesIn, bytesOut)
+        traffic.bytesIn = bytesIn
+        traffic.bytesOut = bytesOut
         return traffic
     }
 

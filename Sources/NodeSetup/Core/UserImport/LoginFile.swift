@@ -20,7 +20,8 @@ package enum LoginFile {
         var logins: [(user: String, password: String)] = []
         while let row = try reader.next() {
             guard try columns.isUser(row) else { continue }
-            let (tenant, user) = (columns.value(.tenant, in: row), columns.value(.user, in: row))
+            let tenant = columns.value(.tenant, in: row)
+            let user = columns.value(.user, in: row)
             let password = try columns.password(in: row)
             guard !user.isEmpty, !password.isEmpty else {
                 throw row.line.error("lacks a user or a password", "give both")

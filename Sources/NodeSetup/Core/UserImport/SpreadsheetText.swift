@@ -13,7 +13,8 @@ package enum SpreadsheetText {
     /// The value of a cell that `row` may have written.
     static func value(of cell: String) -> String {
         guard cell.utf8.starts(with: "=\"".utf8) else { return cell }
-        var (rest, value) = (cell.unicodeScalars.dropFirst(2).dropLast(), "")
+        var rest = cell.unicodeScalars.dropFirst(2).dropLast()
+        var value = ""
         while let scalar = rest.popFirst() {
             value.unicodeScalars.append(scalar)
             if scalar == "\"" { rest = rest.dropFirst() }

@@ -16,7 +16,8 @@ public final class ConnackAdditions: Sendable {
             Self.allows(
                 userProperties.flatMap { [$0.name, $0.value] } + [responseInformation ?? ""])
         else { return nil }
-        (self.responseInformation, self.userProperties) = (responseInformation, userProperties)
+        self.responseInformation = responseInformation
+        self.userProperties = userProperties
     }
 
     package static func allows(_ texts: [String]) -> Bool {

@@ -149,11 +149,13 @@ struct SortedPairs: Sendable {
     /// The keys whose pairs differ from those in `old`. Pages that both share are skipped.
     func keys(differingFrom old: SortedPairs) -> [[UInt8]] {
         func address(_ page: [Pair]) -> UnsafeRawPointer? { page.withUnsafeBytes(\.baseAddress) }
-        var (new, earlier) = (pages[...], old.pages[...])
+        var new = pages[...]
+        var earlier = old.pages[...]
         var keys: [[UInt8]] = []
         while !new.isEmpty || !earlier.isEmpty {
             if new.first.flatMap(address) == earlier.first.flatMap(address) {
-                (new, earlier) = (new.dropFirst(), earlier.dropFirst())
+                new = new.dropFirst()
+                earlier = earlier.dropFirst()
             } else if let page = new.first,
                 earlier.first.map({ page[0].compare(Array($0[0].key)) <= 0 }) ?? true
             {

@@ -77,7 +77,8 @@ package struct StoredAPIKey: StoredRecord {
         guard later.count >= 16 else { return }
         let times = [later, later.dropFirst(8)].map { UInt64(bigEndianBytes: $0) }
             .map { $0 == 0 ? nil : WallTime(milliseconds: $0) }
-        (expiresAt, lastUsedAt) = (times[0], times[1])
+        expiresAt = times[0]
+        lastUsedAt = times[1]
     }
 }
 

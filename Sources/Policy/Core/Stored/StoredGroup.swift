@@ -25,7 +25,9 @@ package struct StoredGroup: StoredRecord {
     package var isDeleted = false
 
     package init(_ name: String, in tenant: TenantName, filter: String) {
-        (self.name, self.tenant, self.filter) = (name, tenant, filter)
+        self.name = name
+        self.tenant = tenant
+        self.filter = filter
     }
 
     package var key: StoredKey { .group(name, in: tenant) }

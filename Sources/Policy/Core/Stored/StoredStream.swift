@@ -35,7 +35,10 @@ package struct StoredStream: StoredRecord {
     package var isDeleted = false
 
     package init(_ name: String, in tenant: TenantName, number: UInt64, topics: [String]) {
-        (self.name, self.tenant, self.number, self.topics) = (name, tenant, number, topics)
+        self.name = name
+        self.tenant = tenant
+        self.number = number
+        self.topics = topics
     }
 
     package var key: StoredKey { .stream(name, in: tenant) }

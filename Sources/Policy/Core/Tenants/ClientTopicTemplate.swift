@@ -7,7 +7,8 @@ package struct ClientTopicTemplate: Sendable {
     /// Returns nil for an unknown placeholder, or a value that would change the topic's structure.
     package func expand(clientID: [UInt8], user: [UInt8]) -> [UInt8]? {
         let percent = UInt8(ascii: "%")
-        var (rest, result) = (text[...], [UInt8]())
+        var rest = text[...]
+        var result: [UInt8] = []
         while let byte = rest.popFirst() {
             let name = byte == percent ? rest.popFirst() : percent
             guard name != percent else {

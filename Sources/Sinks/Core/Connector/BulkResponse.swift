@@ -24,7 +24,8 @@ package struct BulkResponse {
         guard total > 0, !items.isEmpty, rows.count == 1 || items.count % total == 0 else {
             return SendResult(handled: 0, failure: ConnectorFailure(.message, explain([])))
         }
-        var (rest, rejections) = (items[...], [SendResult.Rejection]())
+        var rest = items[...]
+        var rejections: [SendResult.Rejection] = []
         for (offset, count) in rows.enumerated() {
             let own = rest.prefix(count * items.count / total)
             rest = rest.dropFirst(own.count)

@@ -52,7 +52,10 @@ package struct SinkMessage: Sendable {
     /// The wall time at which the message was published.
     package var time: WallTime {
         get { id.time.shifted(byMilliseconds: wallOffset) }
-        set { (id.time, wallOffset) = (newValue, 0) }
+        set {
+            id.time = newValue
+            wallOffset = 0
+        }
     }
 
     package func forEachUserProperty(

@@ -14,7 +14,8 @@ extension StoredStream {
         partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
         let keep = try reader.object("keep", ["age", "bytes"])
         age = try keep.duration("age", in: .seconds(1) ... .seconds(36_500 * 86_400)) ?? age
-        let (least, most) = (Self.partitionBytes.lowerBound, Self.partitionBytes.upperBound)
+        let least = Self.partitionBytes.lowerBound
+        let most = Self.partitionBytes.upperBound
         bytes = try keep.size("bytes", in: least * partitions...most * Self.partitionsMax) ?? bytes
         guard bytes <= most * partitions else {
             throw keep.error(

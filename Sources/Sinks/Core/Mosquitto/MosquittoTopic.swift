@@ -32,7 +32,8 @@ struct MosquittoTopic {
         guard ["out", "in", "both"].contains(direction), ["0", "1", "2"].contains(words[2]) else {
             throw line.error("has an invalid direction or QoS", remedy)
         }
-        (pattern, self.direction) = (words[0], direction)
+        pattern = words[0]
+        self.direction = direction
         (qos, localPrefix, remotePrefix) = (words[2], words[3], words[4])
         do throws(DefinitionError) {
             localFilter = try TopicText.filter(words[3] + words[0])

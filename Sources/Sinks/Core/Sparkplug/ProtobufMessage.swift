@@ -13,7 +13,8 @@ struct ProtobufMessage {
             guard let tag = Self.varint(&rest), tag >= 8,
                 numbers.count + blocks.count < Self.fieldsMax
             else { return nil }
-            let (field, type) = (tag >> 3, tag & 7)
+            let field = tag >> 3
+            let type = tag & 7
             guard
                 let value = type == 0 || type == 2
                     ? Self.varint(&rest) : type == 1 ? 8 : type == 5 ? 4 : nil,

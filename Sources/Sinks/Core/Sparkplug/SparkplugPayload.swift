@@ -60,10 +60,9 @@ package enum SparkplugPayload {
     )] {
         guard depth <= depthMax else { throw Damaged() }
         return try messages(2, of: parent).map { metric in
-            let (name, alias, type) = (
-                metric.blocks(1).last, metric.number(2)?.description,
-                Int(clamping: metric.number(4) ?? 0)
-            )
+            let name = metric.blocks(1).last
+            let alias = metric.number(2)?.description
+            let type = Int(clamping: metric.number(4) ?? 0)
             let value = try metric.number(7) == 1 ? "null" : value(of: metric, type, depth: depth)
             let json = JSONText.object([
                 ("name", name.map(text)), ("alias", alias),
@@ -120,9 +119,8 @@ package enum SparkplugPayload {
     }
 
     private static func number(_ bits: UInt64, _ type: Int) -> String {
-        let (float, double) = (
-            Float(bitPattern: UInt32(truncatingIfNeeded: bits)), Double(bitPattern: bits)
-        )
+        let float = Float(bitPattern: UInt32(truncatingIfNeeded: bits))
+        let double = Double(bitPattern: bits)
         if scalars[type] == "Float" { return float.isFinite ? float.description : "null" }
         if scalars[type] == "Double" { return double.isFinite ? double.description : "null" }
         if scalars[type] == "Boolean" { return String(bits != 0) }
@@ -137,9 +135,8 @@ package enum SparkplugPayload {
                 bytes.split(separator: 0, omittingEmptySubsequences: false).dropLast().map(text))
         }
         if scalars[type] == "Boolean" {
-            let (count, bits) = (
-                Int(ProtobufMessage.littleEndian(bytes.prefix(4))), Array(bytes.dropFirst(4))
-            )
+            let count = Int(ProtobufMessage.littleEndian(bytes.prefix(4)))
+            let bits = Array(bytes.dropFirst(4))
             guard count <= min(8 * bits.count, bytesMax) else { throw Damaged() }
             return JSONText.array((0..<count).map { String(bits[$0 / 8] << ($0 % 8) >= 0x80) })
         }

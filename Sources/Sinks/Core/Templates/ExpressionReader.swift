@@ -9,7 +9,8 @@ struct ExpressionReader {
     private let allowsItems: Bool
 
     init(_ text: ArraySlice<UInt8>, allowsItems: Bool = false) {
-        (rest, self.allowsItems) = (text, allowsItems)
+        rest = text
+        self.allowsItems = allowsItems
     }
 
     var isAtEnd: Bool { rest.allSatisfy(\.isBlank) }

@@ -77,7 +77,8 @@ package struct HTTPBatch: ~Copyable {
             return
         }
         var fields = MessageFields(message)
-        let (start, rows) = (body.count, rowCount)
+        let start = body.count
+        let rows = rowCount
         try fields.forEachRow(of: destination.rows) { fields throws(TemplateError) in
             beginRow()
             try template.write(&fields, to: &body)

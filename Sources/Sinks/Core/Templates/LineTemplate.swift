@@ -35,7 +35,8 @@ struct LineTemplate: Sendable {
 
     /// `line` has the escaping of line protocol. Nil if it has another structure.
     private init?(_ line: Template, unit: Int64) {
-        var (quoting, spaces) = (Template.Quoting(), 0)
+        var quoting = Template.Quoting()
+        var spaces = 0
         let sections = line.split { byte in
             let isSpace = quoting.read(byte, allowsQuotes: spaces > 0) && byte.scalar == " "
             if isSpace { spaces += 1 }
@@ -43,7 +44,9 @@ struct LineTemplate: Sendable {
         }
         guard (2...3).contains(sections.count) else { return nil }
         let series = sections[0].split { quoting.read($0, allowsQuotes: false) && $0.scalar == "," }
-        (measurement, tags, self.unit) = (series[0], Array(series.dropFirst()), unit)
+        measurement = series[0]
+        tags = Array(series.dropFirst())
+        self.unit = unit
         values = sections[1].split { quoting.read($0) && $0.scalar == "," }
         timestamp = sections.dropFirst(2).first
         func isPair(_ part: Template) -> Bool { part.sample("").contains(UInt8(ascii: "=")) }

@@ -35,12 +35,18 @@ struct PassedLines: Sendable {
 
     private static func shape(of line: ArraySlice<UInt8>) -> Shape {
         var quoting = Template.Quoting()
-        var (section, isValue, hasField, isAfterSpace) = (0, false, false, false)
+        var section = 0
+        var isValue = false
+        var hasField = false
+        var isAfterSpace = false
         for byte in line {
             if isAfterSpace, byte.scalar != " " { section += 1 }
             let isPlain = quoting.read(byte, allowsQuotes: isValue)
             isAfterSpace = isPlain && byte.scalar == " "
-            if isPlain, section > 0, byte.scalar == "=" { (isValue, hasField) = (true, true) }
+            if isPlain, section > 0, byte.scalar == "=" {
+                isValue = true
+                hasField = true
+            }
         }
         if !quoting.read(0x0A) { return FieldValue(json: line) == nil ? .open : .other }
         guard hasField, section <= 2, !"{[#".utf8.contains(line[line.startIndex]) else {

@@ -71,7 +71,8 @@ package struct SQLStatement: Sendable {
     /// The parameters for each row of a message. Nil stands for NULL.
     package func values(for message: SinkMessage) throws(TemplateError) -> [[[UInt8]?]] {
         var fields = MessageFields(message)
-        var (result, bytes) = ([[[UInt8]?]](), 0)
+        var result: [[[UInt8]?]] = []
+        var bytes = 0
         try fields.forEachRow(of: rows) { fields throws(TemplateError) in
             let row = try parameters.map { parameter throws(TemplateError) in
                 let value = try parameter.renderNullable(&fields)

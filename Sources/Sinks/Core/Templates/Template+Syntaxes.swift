@@ -98,7 +98,8 @@ extension Template {
 
     /// CSV with commas, semicolons or tabs.
     func asCSV() -> Template {
-        var (result, isQuoted) = (self, false)
+        var result = self
+        var isQuoted = false
         func isBorder(_ byte: UInt8?, or isEdge: Bool) -> Bool {
             byte.map(Escaping.csvDelimiters.contains) ?? isEdge
         }
@@ -117,7 +118,8 @@ extension Template {
 
     func asXML() -> Template {
         var result = self
-        var (isInTag, isInData) = (false, false)
+        var isInTag = false
+        var isInData = false
         var quote: UInt8?
         for (index, placeholder) in placeholders.enumerated() {
             for (offset, byte) in placeholder.prefix.enumerated() {

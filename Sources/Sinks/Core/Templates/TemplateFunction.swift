@@ -23,9 +23,8 @@ enum TemplateFunction: String, CaseIterable {
 
     /// A bound on the bytes that a call reads and writes.
     func cost(_ arguments: [FieldValue]) -> Int {
-        let (first, others) = (
-            arguments[0].bytes.count, arguments.dropFirst().reduce(0) { $0 + $1.bytes.count }
-        )
+        let first = arguments[0].bytes.count
+        let others = arguments.dropFirst().reduce(0) { $0 + $1.bytes.count }
         return self == .replace || self == .split ? first * (others + 1) : 8 * (first + others)
     }
 
@@ -116,8 +115,11 @@ enum TemplateFunction: String, CaseIterable {
 
     /// The first argument, divided at each occurrence of the second.
     private static func parts(_ arguments: [FieldValue]) -> [ArraySlice<UInt8>] {
-        let (text, separator) = (arguments[0].bytes, arguments[1].bytes)
-        var (parts, start, at) = ([ArraySlice<UInt8>](), text.startIndex, text.startIndex)
+        let text = arguments[0].bytes
+        let separator = arguments[1].bytes
+        var parts: [ArraySlice<UInt8>] = []
+        var start = text.startIndex
+        var at = text.startIndex
         while at < text.endIndex, !separator.isEmpty {
             if text[at...].starts(with: separator) {
                 parts.append(text[start..<at])
