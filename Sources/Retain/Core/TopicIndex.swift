@@ -111,31 +111,17 @@ struct TopicIndex: ~Copyable {
     /// The first position whose topic is not before `topic`.
     func lowerBound(_ tenant: Int, _ topic: UnsafeRawBufferPointer) -> Position {
         guard let blocks = tenants[tenant]?.blocks else { return Position(block: 0, offset: 0) }
-        var low = 0
-        var high = blocks.count
         // Find the last block that starts at or before the topic.
-        while low < high {
-            let middle = (low + high) / 2
-            if TopicOrder.compare(self.topic(blocks[middle][0]), topic) <= 0 {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        let next = blocks.indices.partitionPoint {
+            TopicOrder.compare(self.topic(blocks[$0][0]), topic) > 0
         }
-        guard low > 0 else { return Position(block: 0, offset: 0) }
-        let block = low - 1
-        low = 0
-        high = blocks[block].count
-        while low < high {
-            let middle = (low + high) / 2
-            if TopicOrder.compare(self.topic(blocks[block][middle]), topic) < 0 {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        guard next > 0 else { return Position(block: 0, offset: 0) }
+        let block = next - 1
+        let offset = blocks[block].indices.partitionPoint {
+            TopicOrder.compare(self.topic(blocks[block][$0]), topic) >= 0
         }
-        return low == blocks[block].count
-            ? Position(block: block + 1, offset: 0) : Position(block: block, offset: low)
+        return offset == blocks[block].count
+            ? Position(block: block + 1, offset: 0) : Position(block: block, offset: offset)
     }
 
     func entry(_ tenant: Int, _ position: Position) -> UInt32? {

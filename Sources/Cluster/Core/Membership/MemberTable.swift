@@ -35,13 +35,7 @@ struct MemberTable {
 
     /// Returns the index of the node's record, or the index at which it would be inserted.
     private func sortedIndex(of node: NodeID) -> Int {
-        var low = 0
-        var high = records.count
-        while low < high {
-            let middle = (low + high) / 2
-            if records[middle].memberUpdate.node < node { low = middle + 1 } else { high = middle }
-        }
-        return low
+        records.indices.partitionPoint { records[$0].memberUpdate.node >= node }
     }
 
     func index(of node: NodeID) -> Int? {

@@ -1,3 +1,5 @@
+import Base
+
 /// The entries of one publisher's outbox that a queue has received.
 struct SourceMark: Equatable {
     /// The identity and the origin of an `OutboxSource`.
@@ -69,16 +71,7 @@ struct SourceMarks {
     /// Where the mark is or belongs; nil if there is no page.
     private func position(of key: SourceMark.Key) -> (page: Int, index: Int)? {
         guard !pages.isEmpty else { return nil }
-        let page = Self.firstIndex(below: pages.count - 1) { pages[$0 + 1][0].key > key }
-        return (page, Self.firstIndex(below: pages[page].count) { pages[page][$0].key >= key })
-    }
-
-    private static func firstIndex(below count: Int, where holds: (Int) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if holds(middle) { high = middle } else { low = middle + 1 }
-        }
-        return low
+        let page = (0..<pages.count - 1).partitionPoint { pages[$0 + 1][0].key > key }
+        return (page, pages[page].indices.partitionPoint { pages[page][$0].key >= key })
     }
 }

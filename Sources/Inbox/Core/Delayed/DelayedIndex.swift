@@ -1,3 +1,5 @@
+import Base
+
 /// The delayed messages of one shard, in the order in which they are due. Each takes 24 bytes; the
 /// message itself is only in the storage engine.
 ///
@@ -60,11 +62,7 @@ final class DelayedIndex {
 
     /// The last chunk that begins at or before the ID, or else the first.
     private func chunk(for id: DelayedID) -> Int {
-        var (low, high) = (0, chunks.count - 1)
-        while low < high {
-            let middle = (low + high + 1) / 2
-            if chunks[middle][0].id <= id { low = middle } else { high = middle - 1 }
-        }
-        return low
+        guard !chunks.isEmpty else { return 0 }
+        return (1..<chunks.count).partitionPoint { chunks[$0][0].id > id } - 1
     }
 }

@@ -386,12 +386,6 @@ extension SessionExtras {
 
     /// Returns the index of a packet ID in `inbound`, or the index at which to insert it.
     func inboundIndex(_ packetID: UInt16) -> Int {
-        var low = 0
-        var high = inbound.count
-        while low < high {
-            let middle = (low + high) / 2
-            if inbound[middle].packetID < packetID { low = middle + 1 } else { high = middle }
-        }
-        return low
+        inbound.indices.partitionPoint { inbound[$0].packetID >= packetID }
     }
 }

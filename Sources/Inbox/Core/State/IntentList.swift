@@ -1,3 +1,5 @@
+import Base
+
 /// A record's pending route changes, in the order of their numbers.
 ///
 /// A lookup by number or by filter does not scan a long list, and a removal leaves a gap, so the
@@ -73,11 +75,6 @@ struct IntentList {
 
     /// The first slot whose number is at least `number`.
     private func position(of number: UInt64) -> Int {
-        var (low, high) = (0, slots.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if slots[middle].number < number { low = middle + 1 } else { high = middle }
-        }
-        return low
+        slots.indices.partitionPoint { slots[$0].number >= number }
     }
 }

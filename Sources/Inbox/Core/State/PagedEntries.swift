@@ -1,3 +1,5 @@
+import Base
+
 /// The part of a long queue whose index entries are in the state store and not in memory.
 ///
 /// ```
@@ -123,13 +125,9 @@ final class PagedEntries {
 
     /// The index of a paged entry's shared body, or -1.
     func sharedBody(of sequence: UInt64) -> Int32 {
-        var (low, high) = (sharedBodies.startIndex, sharedBodies.endIndex)
-        while low < high {
-            let middle = (low + high) / 2
-            if sharedBodies[middle].sequence == sequence { return sharedBodies[middle].body }
-            if sharedBodies[middle].sequence < sequence { low = middle + 1 } else { high = middle }
-        }
-        return -1
+        let at = sharedBodies.indices.partitionPoint { sharedBodies[$0].sequence >= sequence }
+        guard at < sharedBodies.endIndex, sharedBodies[at].sequence == sequence else { return -1 }
+        return sharedBodies[at].body
     }
 
     /// Remaps the entries' shared body indices to another body table.

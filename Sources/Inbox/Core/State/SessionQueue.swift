@@ -270,13 +270,7 @@ final class SessionQueue {
     /// Returns the index of the first entry, removed or not, whose sequence number is at least
     /// `sequence`.
     func firstIndex(atOrAfter sequence: UInt64) -> Int {
-        var low = head
-        var high = entries.count
-        while low < high {
-            let middle = (low + high) / 2
-            if entries[middle].sequence < sequence { low = middle + 1 } else { high = middle }
-        }
-        return low
+        (head..<entries.count).partitionPoint { entries[$0].sequence >= sequence }
     }
 
     /// Returns the index of an entry, or nil if it has been removed or is not in `entries`.

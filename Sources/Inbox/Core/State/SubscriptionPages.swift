@@ -24,15 +24,12 @@ final class SubscriptionPages {
 
     /// The last page that does not start after `filter`, or else the first. One must exist.
     private func page(of filter: [UInt8]) -> Int {
-        var (low, high) = (1, pages.count)
-        while low < high {
-            let middle = (low + high) / 2
-            let order = pages[middle].read { list in
-                filter.withUnsafeBytes { KeyOrder.compare(list.filter(at: 0), $0) }
+        let next = (1..<pages.count).partitionPoint { page in
+            pages[page].read { list in
+                filter.withUnsafeBytes { KeyOrder.compare(list.filter(at: 0), $0) > 0 }
             }
-            if order <= 0 { low = middle + 1 } else { high = middle }
         }
-        return low - 1
+        return next - 1
     }
 
     func subscription(_ filter: [UInt8]) -> StoredSubscription? {

@@ -26,20 +26,14 @@ extension RangeClient {
     private func lastRoute(_ store: StoreKind, atOrBefore key: UnsafeRawBufferPointer) -> Int {
         let list = routes[Int(store.rawValue)]
         let prefix = KeyOrder.prefix(key)
-        var low = 0
-        var high = list.count
-        while low < high {
-            let middle = (low + high) / 2
-            let starts = list[middle].prefix
-            let isBefore =
-                starts != prefix
-                ? starts < prefix
-                : list[middle].descriptor.bounds.start.withUnsafeBytes {
-                    KeyOrder.compare($0, key) <= 0
-                }
-            if isBefore { low = middle + 1 } else { high = middle }
+        let next = list.indices.partitionPoint { index in
+            let starts = list[index].prefix
+            if starts != prefix { return starts > prefix }
+            return list[index].descriptor.bounds.start.withUnsafeBytes {
+                KeyOrder.compare($0, key) > 0
+            }
         }
-        return low - 1
+        return next - 1
     }
 
     func overlapping(_ store: StoreKind, _ bounds: KeyBounds) -> [ClientRoute] {

@@ -25,12 +25,7 @@ package struct StreamTable {
     }
 
     private func position(after prefix: UInt64) -> Int {
-        var (low, high) = (0, streams.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if streams[middle].prefix <= prefix { low = middle + 1 } else { high = middle }
-        }
-        return low
+        streams.indices.partitionPoint { streams[$0].prefix > prefix }
     }
 
     /// Adds the first stream to a range. It does not wait for its marker, because the leader is

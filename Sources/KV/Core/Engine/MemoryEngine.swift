@@ -263,16 +263,12 @@ package final class MemoryEngine: Engine {
             return other != head ? other > head : KeyOrder.compare(chunks[chunk].first, key) > 0
         }
         var low = 0
-        var high = chunks.count
+        let high = chunks.count
         if recent < high, chunks[recent].head <= head, !isBehind(recent) {
             if recent &+ 1 == high || isBehind(recent &+ 1) { return recent }
             low = recent &+ 1
         }
-        while low < high {
-            let middle = (low &+ high) &>> 1
-            if isBehind(middle) { high = middle } else { low = middle &+ 1 }
-        }
-        return max(low &- 1, 0)
+        return max((low..<high).partitionPoint(where: isBehind) &- 1, 0)
     }
 
     private static func find(
@@ -290,6 +286,7 @@ package final class MemoryEngine: Engine {
         if chunk.entries[high &- 1].tail < tail {
             return Position(chunk: number, index: high, isFound: false)
         }
+        // Unlike `partitionPoint`, this stops at an equal key, which saves comparing it again.
         while low < high {
             let middle = (low &+ high) &>> 1
             let entry = chunk.entries[middle]

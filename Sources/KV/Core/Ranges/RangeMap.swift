@@ -147,17 +147,7 @@ package struct RangeMap: Sendable {
     }
 
     private func firstAfter(_ key: RawSpan, in list: [RangeDescriptor]) -> Int {
-        var low = 0
-        var high = list.count
-        while low < high {
-            let middle = (low + high) / 2
-            if KeyOrder.compare(list[middle].bounds.start, key) <= 0 {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low
+        list.indices.partitionPoint { KeyOrder.compare(list[$0].bounds.start, key) > 0 }
     }
 
     /// The initial ranges of a store, split evenly by bucket and assigned round-robin to the node's

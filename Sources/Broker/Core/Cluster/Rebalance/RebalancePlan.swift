@@ -1,3 +1,5 @@
+import Base
+
 /// The most even distribution of clients that the nodes can reach.
 package enum RebalancePlan {
     /// Returns the target of each node. The targets have the sum of `clients`. Each lies within its
@@ -7,11 +9,7 @@ package enum RebalancePlan {
             bounds.map { min(max(level, $0.lowerBound), $0.upperBound) }
         }
         let total = clients.reduce(0, +)
-        var (level, above) = (0, total + 1)
-        while above - level > 1 {
-            let middle = (level + above) / 2
-            if filled(to: middle).reduce(0, +) <= total { level = middle } else { above = middle }
-        }
+        let level = (1..<total + 1).partitionPoint { filled(to: $0).reduce(0, +) > total } - 1
         var targets = filled(to: level)
         var rest = total - targets.reduce(0, +)
         // The fullest nodes keep the remainder, which saves moves.

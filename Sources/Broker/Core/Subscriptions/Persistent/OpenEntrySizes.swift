@@ -1,3 +1,5 @@
+import Base
+
 /// The sizes of the queue entries that a client has been sent and has not acknowledged, by
 /// sequence.
 ///
@@ -40,11 +42,6 @@ package struct OpenEntrySizes {
     }
 
     private func firstPosition(atLeast sequence: UInt64) -> Int {
-        var (low, high) = (head, entries.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if entries[middle].sequence < sequence { low = middle + 1 } else { high = middle }
-        }
-        return low
+        (head..<entries.count).partitionPoint { entries[$0].sequence >= sequence }
     }
 }

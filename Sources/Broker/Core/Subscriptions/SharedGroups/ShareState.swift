@@ -401,16 +401,10 @@ final class ShareState {
 
     /// Whether a sent message is still held for its group.
     func isKept(_ sequence: UInt64) -> Bool {
-        var (low, high) = (runHead, runs.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if runs[middle].first + UInt64(runs[middle].count) <= sequence {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        let at = (runHead..<runs.count).partitionPoint {
+            runs[$0].first + UInt64(runs[$0].count) > sequence
         }
-        return flights[sequence] != nil || low < runs.count && runs[low].first <= sequence
+        return flights[sequence] != nil || at < runs.count && runs[at].first <= sequence
     }
 
     func append(_ run: SharedInFlightBatch) {
