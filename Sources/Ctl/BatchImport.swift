@@ -7,6 +7,7 @@ struct BatchImport {
     static let separateItemsMax = 120
     /// Only a batch of one entry is larger.
     private static let batchBytesMax = 1 << 20
+    /// Long enough that a small import prints no progress.
     private static let progressInterval = Duration.seconds(10)
 
     /// The route's last segment and the body's member.

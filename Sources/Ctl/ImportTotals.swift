@@ -2,6 +2,7 @@ import JSONCoding
 
 /// The sum of the responses to the batches of one import. Each warning is kept once.
 struct ImportTotals {
+    /// Further failures are only counted, so that the report fits on a screen.
     private static let shownFailuresMax = 20
 
     private var counts = [("created", 0), ("replaced", 0), ("skipped", 0)]

@@ -54,6 +54,9 @@ struct RangeCommand: ParsableCommand {
         @OptionGroup var waiting: WaitOptions
         @OptionGroup var options: CtlOptions
 
+        /// The default of `LoadSplitPolicy.retainRangesMax`.
+        private static let retainRangesAdvised = 16
+
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let body: JSONValue = ["store": .text(store), "count": .integer(count)]
             // This also reports a wrong address, which `poll` would keep retrying.
@@ -71,8 +74,11 @@ struct RangeCommand: ParsableCommand {
             }
             return CtlReport(
                 json: response, text: "The store \(store) has \(response.cell("ranges")) ranges.",
-                notes: store == "retain" && count > 16
-                    ? ["A wildcard SUBSCRIBE queries every retain range, so more than 16 slow it."]
+                notes: store == "retain" && count > Self.retainRangesAdvised
+                    ? [
+                        "A wildcard SUBSCRIBE queries every retain range, "
+                            + "so more than \(Self.retainRangesAdvised) slow it."
+                    ]
                     : [],
                 isUnchanged: (before?["ranges"]?.list?.count ?? 0) >= count)
         }

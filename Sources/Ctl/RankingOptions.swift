@@ -8,6 +8,7 @@ struct RankingOptions: ParsableArguments {
         case messagesIn, messagesOut, bytesIn, bytesOut
     }
 
+    /// A ranking is at most one page of the API.
     private static let limits = 1...1_000
 
     @Option(help: "The counter to sort by. 'In' is what clients have sent.")

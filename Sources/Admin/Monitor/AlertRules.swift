@@ -6,6 +6,11 @@ import Policy
 /// Finds the alerts of one node. The thresholds are those of the Prometheus rules, but a condition
 /// is shown sooner, because it wakes nobody. Owned by the thread of `NodeMonitor`.
 struct AlertRules {
+    /// Leaves the operator time to raise the limit before splitting stops.
+    private static let rangesUsedPercentMax: UInt64 = 90
+    /// A jump is a single event, so its alert stays long enough to be seen.
+    private static let clockJumpMinutes = 60
+
     /// The drops that the broker causes, and not a client's options or the access rules.
     private static let lossReasons: [DropReason] = [
         .overflow, .queueBudget, .diskFull, .storeError, .memoryPressure, .loopLate, .mailboxFull,
@@ -85,7 +90,7 @@ struct AlertRules {
             Alert(
                 "ClockJumped", "The system clock was set in the last hour.",
                 "Check the time service. Expiry is not affected."), ifRisen: node[.clockJumps],
-            within: 60)
+            within: Self.clockJumpMinutes)
         tracker.raise(
             Alert(
                 "ClockSkew", "The clock differs from those of the other nodes.",
@@ -102,7 +107,7 @@ struct AlertRules {
             Alert(
                 "RangesNearLimit", "A store has more than 90% of cluster.balancer.rangesMax.",
                 "Raise the limit. Ranges are not merged, and are not split beyond it."),
-            if: node[.rangesUsed] > 90)
+            if: node[.rangesUsed] > Self.rangesUsedPercentMax)
         tracker.raise(
             Alert(
                 "StorageErrors", "RocksDB has reported errors.",

@@ -11,6 +11,11 @@ import Policy
 /// ```
 /// Rates are in thousandths per second, so that every value of two nodes can be added.
 struct MetricsSample {
+    /// Avoids a division by zero if two samples have the same time.
+    private static let secondsMin = 0.001
+    /// Keeps a rate within `UInt64`, with room to add those of other nodes.
+    private static let rateMax = 1e17
+
     private enum Part: UInt64 {
         case gauge = 1, rate, drops, latency, sinks
 
@@ -52,7 +57,7 @@ struct MetricsSample {
     }
 
     static func rate(_ old: UInt64, _ new: UInt64, seconds: Double) -> UInt64 {
-        UInt64(min(Double(new - min(old, new)) * 1_000 / max(seconds, 0.001), 1e17))
+        UInt64(min(Double(new - min(old, new)) * 1_000 / max(seconds, secondsMin), rateMax))
     }
 
     /// Adds the sums over all sinks. `delivered` keeps their count from one call to the next.

@@ -74,7 +74,8 @@ enum MonitorEndpoint {
         }
         let samples = sums.sorted { $0.key < $1.key }.compactMap { time, entries -> JSONValue? in
             // Some nodes may not have taken the newest sample yet.
-            if entries.count < responses.outcomes.count, time + interval / 2 > now { return nil }
+            let grace = interval / 2
+            if entries.count < responses.outcomes.count, time + grace > now { return nil }
             return merge(entries).adding(["time": .number(time)])
         }
         return responses.response([

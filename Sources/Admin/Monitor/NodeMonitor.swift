@@ -125,7 +125,9 @@ package final class NodeMonitor: Sendable {
         if let metrics, let last = rounds.last {
             let seconds = Double((now - last.at).nanoseconds) / 1e9
             let readings = gateway.serviceMetrics.readings
-            let mark = (time.milliseconds + interval / 10) / interval * interval
+            // A round that runs slightly early still belongs to the interval that it was due in.
+            let tolerance = interval / 10
+            let mark = (time.milliseconds + tolerance) / interval * interval
             var sample = MetricsSample(from: last.metrics, to: metrics, seconds: seconds)
             sample.addSinks(readings, delivered: &rounds.delivered, seconds: seconds)
             samples.append(sample.entry(at: mark))

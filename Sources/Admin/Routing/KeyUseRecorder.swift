@@ -10,6 +10,7 @@ import Policy
 final class KeyUseRecorder: Sendable {
     /// A use is not recorded within this time after the recorded one.
     private static let precisionMilliseconds: UInt64 = 600_000
+    /// Bounds the recent attempts, each of which is a write to the replicated configuration.
     private static let attemptsMax = 256
 
     /// The writes that are in progress or have failed, each with the earliest time for the next.

@@ -9,6 +9,8 @@ struct HTTPSinkClient {
     /// A `BulkResponse` has some hundred bytes for each item.
     private static let responseBytesMax = 4 << 20
     private static let excerptLength = 200
+    /// Only the start of a secret is searched for, because a response may have it cut off.
+    private static let secretPrefixBytes = 8
 
     private let destination: HTTPDestination
     private let transport: HTTPTransport
@@ -67,7 +69,7 @@ struct HTTPSinkClient {
         let body = whole.prefix(2 * Self.excerptLength)
         let secrets = secretHeaders.compactMap { $0.value.split(separator: " ").last }
         let repeatsSecret = (secrets + destination.querySecrets).contains {
-            body.firstRange(of: $0.utf8.prefix(8)) != nil
+            body.firstRange(of: $0.utf8.prefix(Self.secretPrefixBytes)) != nil
         }
         guard !repeatsSecret else { return "; the body is not shown, because it has a secret" }
         guard !body.isEmpty else { return "" }

@@ -17,6 +17,7 @@ final class KafkaSource: SourceConnector {
     private static let batchBytesMax = 1 << 20
     private static let prefetchKilobytes = 16_384
     private static let headersMax = 128
+    /// A query for offsets blocks the source's thread for at most this long.
     private static let queryMilliseconds: Int32 = 3_000
 
     private let definition: SourceDefinition

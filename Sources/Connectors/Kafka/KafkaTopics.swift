@@ -4,7 +4,9 @@ import Sinks
 /// Knows which of the topics that a template has named exist. librdkafka would hold a record for a
 /// missing topic, and the whole batch with it. Owned by a `KafkaSink`.
 struct KafkaTopics {
+    /// A template can name any number of topics, and librdkafka keeps each in memory.
     private static let countMax = 4_096
+    /// A refusal is remembered for this long, so that not every message causes a lookup.
     private static let recheckAfter = Duration.seconds(2)
     /// The time that Kafka gets to create a topic by itself.
     private static let creationTime = Duration.milliseconds(100)

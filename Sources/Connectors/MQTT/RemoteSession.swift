@@ -12,6 +12,7 @@ final class RemoteSession {
     private static let receiveMaximum: UInt16 = 1_024
     /// AWS IoT accepts no more.
     private static let filtersPerSubscribe = 8
+    /// Refused filters are tried again at this interval, because the remote's rules may change.
     private static let subscribeRetry = Duration.seconds(10)
     /// Above the packet IDs of a batch, and below those of SUBSCRIBE.
     private static let statePacketID: UInt16 = 0xF000

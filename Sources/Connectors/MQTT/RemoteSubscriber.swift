@@ -5,8 +5,12 @@ import Sinks
 
 /// One connection of a `RetainedReader`, with MQTT 5 or else 3.1.1. Confined to its thread.
 final class RemoteSubscriber {
+    /// Many ping intervals, so that a busy reader is not disconnected.
     private static let keepAliveSeconds: UInt16 = 60
+    /// A subscriber may have nothing else to send that keeps its connection alive.
     private static let pingInterval = Duration.seconds(5)
+    /// Short, because deadlines are checked only between turns.
+    private static let turnWait = Duration.milliseconds(20)
 
     private let login: RemoteLogin
     private let deadline: Deadline
@@ -110,7 +114,7 @@ final class RemoteSubscriber {
     private func turn() throws(ConnectorFailure) {
         if let failure = socket.failure { throw failure }
         if Deadline.now - socket.lastOutput > Self.pingInterval { socket.startPing() }
-        socket.turn(waiting: .milliseconds(20))
+        socket.turn(waiting: Self.turnWait)
         var responses = socket.input.takeReleases().map { (PacketType.pubcomp, $0) }
         for (id, message, fault) in socket.input.takeMessages().messages {
             if id != 0 { responses.append((message.qos == .exactlyOnce ? .pubrec : .puback, id)) }

@@ -18,6 +18,8 @@ package struct RetainedReader {
     private static let countTopic = Array("$SYS/broker/retained messages/count".utf8)
     private static let uptimeTopic = Array("$SYS/broker/uptime".utf8)
     private static let versionTopic = Array("$SYS/broker/version".utf8)
+    /// Only counters are needed from `$SYS`, and 64 bits have at most this many digits.
+    private static let counterDigitsMax = 20
 
     private let login: RemoteLogin
     private let quiet: Duration
@@ -126,7 +128,8 @@ package struct RetainedReader {
         var values: [[UInt8]: String] = [:]
         while Deadline.now < end, let batch = try subscriber.retained(within: quiet) {
             for message in batch {
-                values[message.topic] = String(decoding: message.payload.prefix(20), as: UTF8.self)
+                values[message.topic] = String(
+                    decoding: message.payload.prefix(Self.counterDigitsMax), as: UTF8.self)
             }
         }
         return values

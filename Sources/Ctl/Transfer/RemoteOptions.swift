@@ -7,6 +7,9 @@ import Sinks
 
 /// The options for a connection to another broker.
 struct RemoteOptions: ParsableArguments {
+    /// Half of MQTT's limit for a password, because conversion to UTF-8 can lengthen the text.
+    private static let passwordFileBytesMax = Int(UInt16.max) / 2
+
     @Option(help: "The other broker: HOST[:PORT], or mqtts://HOST[:PORT] for TLS.") var from: String
     @Option(help: "The user name at that broker.") var user: String?
     @Option(help: "A file with the user's password.", completion: .file()) var passwordFile: String?
@@ -38,7 +41,7 @@ struct RemoteOptions: ParsableArguments {
         login.user = user
         try CtlError.reading {
             login.password = try passwordFile.map {
-                try SecretFile.line(FileBytes.read($0, limit: Int(UInt16.max) / 2), path: $0)
+                try SecretFile.line(FileBytes.read($0, limit: Self.passwordFileBytesMax), path: $0)
             }
             var files = TLSClientOptions(authorities: fromCaFile)
             files.certificate = fromCertFile.map { TLSCertificateFiles(chain: $0, key: $0) }

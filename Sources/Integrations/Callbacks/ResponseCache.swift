@@ -35,7 +35,9 @@ package struct ResponseCache<Value: Sendable>: Sendable {
             newerBytes += Self.entryBytes
         }
         newerBytes += bytes
-        guard newerBytes >= bytesMax / 2 else { return nil }
+        // The two generations share the limit.
+        let generationBytesMax = bytesMax / 2
+        guard newerBytes >= generationBytesMax else { return nil }
         olderBytes = newerBytes
         newerBytes = 0
         return entries.rotate()

@@ -26,9 +26,14 @@ final class PublicKey: @unchecked Sendable {
         }
     }
 
+    /// A shorter modulus is too weak, and a longer one makes verification slow.
     private static let modulusBits: ClosedRange<Int32> = 2_048...16_384
     /// Anyone can sign for the exponent 1, and a long exponent makes verification slow.
     private static let exponentBits: ClosedRange<Int32> = 2...33
+    /// RFC 8032, 5.1.5.
+    private static let ed25519KeyBytes = 32
+    /// RFC 7468, section 2.
+    private static let pemLineLength = 64
 
     let kind: Kind
     let handle: OpaquePointer
@@ -110,8 +115,8 @@ final class PublicKey: @unchecked Sendable {
             return rsa(modulus: number("n", of: key), exponent: number("e", of: key))
         }
         if EVP_PKEY_is_a(key, "ED25519") == 1 {
-            var bytes = [UInt8](repeating: 0, count: 32)
-            var count = 32
+            var bytes = [UInt8](repeating: 0, count: ed25519KeyBytes)
+            var count = bytes.count
             return EVP_PKEY_get_raw_public_key(key, &bytes, &count) == 1 ? ed25519(bytes) : nil
         }
         var group = [CChar](repeating: 0, count: 64)
@@ -157,8 +162,8 @@ final class PublicKey: @unchecked Sendable {
     /// The SubjectPublicKeyInfo as PEM, without a final line break.
     var pem: [UInt8] {
         let text = Base64.encode(Self.encode { i2d_PUBKEY(handle, $0) })
-        let lines = stride(from: 0, to: text.count, by: 64).flatMap {
-            text[$0...].prefix(64) + [0x0A]
+        let lines = stride(from: 0, to: text.count, by: Self.pemLineLength).flatMap {
+            text[$0...].prefix(Self.pemLineLength) + [0x0A]
         }
         return Array("-----BEGIN PUBLIC KEY-----\n".utf8) + lines + "-----END PUBLIC KEY-----".utf8
     }

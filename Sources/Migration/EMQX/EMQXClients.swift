@@ -6,7 +6,12 @@ struct EMQXClients {
     /// The value of each condition of one Apus rule, by its name.
     typealias Conditions = [String: String]
 
+    /// Each combination becomes a rule, and nested conditions multiply them.
     private static let alternativesMax = 1_000
+    /// `IPAddress` holds every address as IPv6.
+    private static let addressBits = 128
+    /// The bits before an IPv4 address that is mapped to IPv6.
+    private static let mappedPrefixBits = 96
 
     let line: TextLine
 
@@ -49,8 +54,8 @@ struct EMQXClients {
         if let (head, tail) = text.cut(at: "/"), let address = IPAddress(head),
             let bits = UInt8(tail)
         {
-            let count = Int(bits) + (head.contains(":") ? 0 : 96)
-            if count <= 128,
+            let count = Int(bits) + (head.contains(":") ? 0 : Self.mappedPrefixBits)
+            if count <= Self.addressBits,
                 let network = IPNetwork(address: address.prefix(count), prefixCount: count)
             {
                 return network.description

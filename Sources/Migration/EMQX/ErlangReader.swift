@@ -2,6 +2,7 @@ import Policy
 
 /// Reads terms that each end with a full stop. `%` begins a comment. The caller bounds the size.
 struct ErlangReader {
+    /// Bounds the recursion, so that no file can overflow the stack.
     private static let depthMax = 32
 
     private let path: String

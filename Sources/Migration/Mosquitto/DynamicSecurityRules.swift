@@ -13,7 +13,11 @@ struct DynamicSecurityRules {
         let allows: Bool
     }
 
+    /// Users with the same roles share a rule. This bounds the length of its line.
     private static let usersPerLine = 50
+    /// Bounds the work for a file with far more rules than a node accepts. The factor leaves room
+    /// for comments and empty lines.
+    private static let linesMax = 4 * AccessTable.rulesMax
 
     private let source: DynamicSecurity
     /// The first levels with `$` that the rules name. A leading wildcard does not match them.
@@ -39,7 +43,7 @@ struct DynamicSecurityRules {
             users[client.roles, default: []].append(client.name)
         }
         for (roles, names) in users.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) })
-        where lines.count <= 4 * AccessTable.rulesMax {
+        where lines.count <= Self.linesMax {
             addRules(of: roles, for: names)
         }
         for (name, role) in source.roles { noteOmissions(of: role, name.text.excerpt) }

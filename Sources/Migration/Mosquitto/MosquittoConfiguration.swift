@@ -4,6 +4,7 @@ import Policy
 
 /// A mosquitto.conf and the files of its `include_dir`, sorted by what their options apply to.
 struct MosquittoConfiguration {
+    /// Bounds the memory for a configuration with all files that it includes.
     private static let optionsMax = 100_000
 
     let broker = MosquittoSection()

@@ -4,13 +4,18 @@ import Policy
 
 /// Translates mosquitto's limits into the default settings of tenants.
 struct MosquittoLimits {
+    /// MQTT's own limit for a topic.
+    private static let topicBytesMax = 65_535
+    /// MQTT's own limit for a packet.
+    private static let packetBytesMax = 1 << 28
+
     /// mosquitto's option, the setting, and its range. 0 becomes the highest value.
     private static let numbers: [(String, String, ClosedRange<Int>)] = [
         ("max_queued_messages", "SessionInboxSize", 1...1_000_000_000),
         ("max_queued_bytes", "SessionQueueBytes", 1_024...(1 << 40)),
         ("max_inflight_messages", "MaxSendWindow", 1...65_535),
-        ("message_size_limit", "MaxUserPayloadBytes", 1...(1 << 28)),
-        ("max_packet_size", "MaxUserPayloadBytes", 1...(1 << 28)),
+        ("message_size_limit", "MaxUserPayloadBytes", 1...packetBytesMax),
+        ("max_packet_size", "MaxUserPayloadBytes", 1...packetBytesMax),
     ]
     private static let unitHours: [Character: UInt64] = [
         "h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24,
@@ -90,15 +95,17 @@ struct MosquittoLimits {
         let topics = (messages.map(\.topic) + clients.flatMap { $0.subscriptions.map(\.filter) })
             .filter { $0.count >= standard.topicLevelsMax }
         let depths = topics.map { $0.count { $0 == UInt8(ascii: "/") } + 1 }
-        raise("MaxTopicLevels", from: standard.topicLevelsMax, to: 65_535, for: depths)
+        raise("MaxTopicLevels", from: standard.topicLevelsMax, to: Self.topicBytesMax, for: depths)
         for name in ["MaxTopicLength", "MaxTopicLevelLength"] {
-            raise(name, from: standard.topicLengthMax, to: 65_535, for: topics.map(\.count))
+            raise(
+                name, from: standard.topicLengthMax, to: Self.topicBytesMax,
+                for: topics.map(\.count))
         }
         raise(
             "MaxClientIdBytes", from: standard.clientIDBytesMax,
             to: MosquittoImport.nameBytesMax, for: clients.map(\.id.count))
         raise(
-            "MaxUserPayloadBytes", from: standard.packetBytesMax, to: 1 << 28,
+            "MaxUserPayloadBytes", from: standard.packetBytesMax, to: Self.packetBytesMax,
             for: messages.map(\.record.count))
         raise(
             "MaxTopicFiltersPerInbox", from: standard.topicFiltersPerSessionMax, to: Int(Int32.max),

@@ -14,6 +14,7 @@ package struct MosquittoMigration {
 
     /// The file with the key of the HTTP API.
     package static let keyFile = "admin.key"
+    /// The usual port of the API. The next one is taken if a listener has it.
     private static let httpPort: UInt16 = 8091
 
     private let files: MosquittoFiles

@@ -70,7 +70,9 @@ package final class PeerDirectory: Sendable {
     package var storage: Storage? {
         let all = members(where: \.storesData).values.filter(\.isAlive).compactMap(\.storage)
         guard let budget = all.map(\.budget).min() else { return nil }
-        return Storage(budget: budget, free: all.map(\.free).sorted()[all.count < 3 ? 0 : 1])
+        let hasMajorityWithoutFullest = all.count >= 3
+        let free = all.map(\.free).sorted()
+        return Storage(budget: budget, free: free[hasMajorityWithoutFullest ? 1 : 0])
     }
 
     package subscript(_ node: NodeID) -> Node? {

@@ -4,6 +4,9 @@ import NodeSetup
 import Policy
 
 extension TLSServerOptions {
+    /// More than any password needs, so a larger file is the wrong file.
+    private static let passwordFileBytesMax = 4_096
+
     /// The TLS options of a listener that uses TLS.
     package init(_ listener: ListenerConfiguration) throws(TLSError) {
         let password = try Self.password(in: listener.keyPasswordFile)
@@ -33,7 +36,7 @@ extension TLSServerOptions {
     private static func password(in path: String) throws(TLSError) -> String? {
         if path.isEmpty { return nil }
         do throws(FileError) {
-            let bytes = try FileBytes.read(path, limit: 4_096)
+            let bytes = try FileBytes.read(path, limit: passwordFileBytesMax)
             return String(decoding: bytes.prefix { !"\r\n".utf8.contains($0) }, as: UTF8.self)
         } catch {
             throw TLSError(

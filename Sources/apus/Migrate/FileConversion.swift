@@ -10,6 +10,7 @@ protocol FileConversion: ParsableCommand {
 }
 
 extension FileConversion {
+    /// The file is read into memory, and no configuration comes near this size.
     private static var bytesMax: Int { 16 << 20 }
 
     func run() throws {

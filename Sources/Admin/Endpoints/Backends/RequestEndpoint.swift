@@ -10,15 +10,19 @@ import Sinks
 /// device may be on any node.
 enum RequestEndpoint {
     static let path = "/api/v1/request"
+    /// A request holds an HTTP connection and a subscription while it waits.
     static let timeoutSecondsMax = 60.0
     static let routes = [Route("POST", path, role: .operator, scope: .tenant, send)]
 
+    /// Bounds the replies that wait for one request.
     private static let queueBytes = 16 << 20
+    /// Long enough for a device that is online to reply.
+    private static let timeoutSecondsDefault = 5.0
 
     private static func send(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         var body = try request.decode(PublishBody.self)
-        let seconds = body.timeoutSeconds.take() ?? 5
+        let seconds = body.timeoutSeconds.take() ?? timeoutSecondsDefault
         guard seconds > 0, seconds <= timeoutSecondsMax else {
             throw .member(
                 "timeoutSeconds", "a number above 0, and at most \(Int(timeoutSecondsMax))")

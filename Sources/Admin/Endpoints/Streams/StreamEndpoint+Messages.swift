@@ -10,6 +10,8 @@ import Sinks
 extension StreamEndpoint {
     /// A page ends with the message that passes this size.
     private static let pageBytes = 4 << 20
+    /// Longer than any stream, and small enough to convert to an integer.
+    private static let stepMillisecondsMax = 1e15
 
     static func messages(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter", "start", "until", "order", "limit", "cursor")
@@ -48,7 +50,8 @@ extension StreamEndpoint {
             throw invalid("field", "a field such as payload.temperature, but it \(error.problem)")
         }
         let step = request.query("step").map {
-            UInt64(min(max((Units.duration($0) ?? .zero) / .milliseconds(1), 0), 1e15))
+            UInt64(
+                min(max((Units.duration($0) ?? .zero) / .milliseconds(1), 0), stepMillisecondsMax))
         }
         let record = try find(request).record
         let page = try await run(request) { [query] administration -> JSONValue? in

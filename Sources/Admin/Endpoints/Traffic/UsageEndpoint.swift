@@ -5,6 +5,9 @@ import Policy
 
 /// Endpoints for a tenant's traffic and its use of quotas, in the whole cluster.
 enum UsageEndpoint {
+    /// A sample is current for this many intervals, so that a late one leaves no gap.
+    private static let recentIntervals: UInt64 = 3
+
     static let routes = [
         Route("GET", "/api/v1/tenants/{name}/usage", role: .viewer, scope: .tenant, usage),
         Route("GET", "/api/v1/tenants/{name}/history", role: .viewer, scope: .tenant, history),
@@ -55,7 +58,7 @@ enum UsageEndpoint {
     /// Samples from before this time do not count as current.
     static func recentTime(_ request: AdminRequest) -> UInt64 {
         let now = request.wallTime.milliseconds
-        return now - min(now, 3 * MonitorLimits.sampleMilliseconds)
+        return now - min(now, recentIntervals * MonitorLimits.sampleMilliseconds)
     }
 
     /// Each node enforces a quota by its own count, so the node that is nearest to it matters.

@@ -4,6 +4,10 @@ import Policy
 
 /// Endpoints that export and import whole retained messages.
 enum RetainedTransfer {
+    /// A payload with denser control characters is exported as Base64, because each of them takes
+    /// six bytes in JSON.
+    private static let bytesPerControlMin = 4
+
     static let routes = [
         Route("GET", "/api/v1/export/retained", role: .viewer, scope: .tenant, export),
         Route("POST", "/api/v1/import/retained", role: .operator, scope: .tenant, importAll),
@@ -27,8 +31,8 @@ enum RetainedTransfer {
         var items: [RetainedDetail] = []
         for case (let message, let expiresAt)? in found {
             var item = RetainedDetail(message, expiresAt: expiresAt)
-            // In JSON, a control character takes six bytes.
-            if message.payload.count(where: { $0 < 0x20 }) > message.payload.count / 4 {
+            let controls = message.payload.count(where: { $0 < 0x20 })
+            if controls > message.payload.count / bytesPerControlMin {
                 item.payload = nil
                 item.payloadBase64 = message.payload.base64
             }

@@ -24,6 +24,7 @@ package struct SaltedDigest: Equatable, Sendable {
         case suffix
     }
 
+    /// Bounds a stored entry, and the bytes that each login hashes.
     package static let saltBytesMax = 128
 
     let function: Function

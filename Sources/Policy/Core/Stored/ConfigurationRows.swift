@@ -3,6 +3,8 @@
 package enum ConfigurationRows {
     /// The first byte of every key, and of the command that changes them.
     package static let tag: UInt8 = 128
+    /// A row's value begins with the record's revision.
+    private static let revisionBytes = 8
 
     /// Whether a key of the configuration belongs to a record, and not to the revisions.
     package static func isRecord(_ key: [UInt8]) -> Bool {
@@ -16,6 +18,6 @@ package enum ConfigurationRows {
         guard let key = StoredKey(bytes: key.dropFirst()), key.kind == Record.kind else {
             return nil
         }
-        return Record(key: key, value: Array(value.dropFirst(8)))
+        return Record(key: key, value: Array(value.dropFirst(revisionBytes)))
     }
 }

@@ -73,12 +73,15 @@ package struct StoredAPIKey: StoredRecord {
             tenant: key.tenant, name: String(decoding: key.name, as: UTF8.self), role: role,
             digest: Array(value.prefix(Self.digestBytes)),
             createdAt: WallTime(milliseconds: createdAt))
-        let later = value.dropFirst(Self.digestBytes + 9)
-        guard later.count >= 16 else { return }
-        let times = [later, later.dropFirst(8)].map { UInt64(bigEndianBytes: $0) }
-            .map { $0 == 0 ? nil : WallTime(milliseconds: $0) }
-        expiresAt = times[0]
-        lastUsedAt = times[1]
+        let later = value.dropFirst(Self.requiredBytes)
+        guard later.count >= 2 * Self.timeBytes else { return }
+        expiresAt = Self.optionalTime(later)
+        lastUsedAt = Self.optionalTime(later.dropFirst(Self.timeBytes))
+    }
+
+    private static func optionalTime(_ bytes: ArraySlice<UInt8>) -> WallTime? {
+        let milliseconds = UInt64(bigEndianBytes: bytes)
+        return milliseconds == 0 ? nil : WallTime(milliseconds: milliseconds)
     }
 }
 

@@ -9,8 +9,9 @@ import MQTT
 /// ```
 package struct StoredGroup: StoredRecord {
     package static let kind = StoredKind.group
-    /// The declared groups of the cluster, and of one tenant.
+    /// The declared groups of the cluster. Every node keeps their definitions in memory.
     package static let clusterMax = 4_096
+    /// Far below `clusterMax`, so that one tenant cannot take them all.
     package static let tenantMax = 256
 
     package let tenant: TenantName

@@ -23,6 +23,8 @@ package enum StoredLimits {
     package static let bytesMax = 2 << 30
     /// The default of `sinks.countMax`.
     package static let connectorsByDefault = 256
+    /// Bounds the definitions that every node keeps, from `ClusterVersion.budgets` on.
+    private static let connectorsMax = 4_096
 
     /// The most records of a kind: bans and API keys for each tenant and for the whole cluster,
     /// and the others in total.
@@ -36,7 +38,7 @@ package enum StoredLimits {
         case .apiKey: 1_000
         case .stream: StoredStream.clusterPartitionsMax
         case .group: StoredGroup.clusterMax
-        case .connector: version >= .budgets ? 4_096 : connectorsByDefault
+        case .connector: version >= .budgets ? connectorsMax : connectorsByDefault
         }
     }
 }

@@ -113,12 +113,15 @@ package struct StoredQuota: Sendable {
 }
 
 extension StoredKind {
+    /// An estimate for a record's allocation and its entry in a page.
+    private static let recordOverheadBytes = 64
+
     /// The estimated memory of records with this total size of keys and values. Rules are also
     /// kept parsed and indexed, and bans and keys have an index each.
     fileprivate func memoryBytes(count: Int, bytes: Int) -> Int {
         switch self {
-        case .tenant, .user, .connector, .stream, .group: 64 * count + bytes
-        case .ban, .apiKey: 2 * (64 * count + bytes)
+        case .tenant, .user, .connector, .stream, .group: Self.recordOverheadBytes * count + bytes
+        case .ban, .apiKey: 2 * (Self.recordOverheadBytes * count + bytes)
         case .rules: 16 * bytes
         }
     }

@@ -9,12 +9,15 @@ import Base
 /// ```
 package struct StoredStream: StoredRecord {
     package static let kind = StoredKind.stream
+    /// A reader follows every partition, and its position has an offset for each.
     package static let partitionsMax = 64
+    /// The level is stored in one byte, and must stay below `wholeTopic`.
     package static let keyLevelMax = 63
     /// A partition cannot be split, and moves to another node as one snapshot.
     package static let partitionBytes = (64 << 10)...(4 << 30)
-    /// The partitions of all streams, and of those of one tenant.
+    /// The partitions of all streams. Each is a queue with routes of its own.
     package static let clusterPartitionsMax = 1_024
+    /// A quarter of the cluster's, so that one tenant cannot take them all.
     package static let tenantPartitionsMax = 256
     /// The stored key level of a stream whose key is the whole topic.
     private static let wholeTopic = 255

@@ -3,6 +3,7 @@ import MQTT
 
 /// One entry of the setting `AutoSubscribe`: `commands/%c/# qos=1 nl=1 rap=1 rh=2`.
 package struct AutoSubscription: Sendable {
+    /// Bounds the subscriptions that one CONNECT causes.
     static let countMax = 20
 
     package let text: String

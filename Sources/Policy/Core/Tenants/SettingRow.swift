@@ -58,6 +58,7 @@ package struct SettingRow: Sendable {
 
     /// The stored form of `auto`.
     private static let auto = -1
+    /// Bounds a text setting, because every node keeps each tenant's settings in memory.
     private static let textBytesMax = 8_192
 
     /// The ID under which the value is stored. IDs are never reused.

@@ -3,11 +3,14 @@ import Base
 /// A response with status 2xx that reports failed items, as the `_bulk` API of Elasticsearch and
 /// OpenSearch does.
 package struct BulkResponse {
+    /// `errors` precedes the items, so a success is recognized without parsing them.
+    private static let headBytes = 256
+
     private let items: [FieldValue]
 
     /// Nil unless the body has `"errors": true`.
     package init?(_ body: [UInt8]) {
-        let start = body.prefix(256).filter { !$0.isBlank }
+        let start = body.prefix(Self.headBytes).filter { !$0.isBlank }
         guard start.first?.scalar == "{", start.firstRange(of: #""errors":false"#.utf8) == nil
         else { return nil }
         // A body that was cut off has no items.

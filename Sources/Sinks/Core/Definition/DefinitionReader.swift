@@ -7,6 +7,9 @@ import Policy
 struct DefinitionReader {
     static let bytesMax = 48 << 10
     static let itemsMax = 256
+    /// How long a stream or a group may keep messages. 100 years are no limit in practice, and
+    /// cannot overflow a time in milliseconds.
+    static let messageAges = Duration.seconds(1)...Duration.seconds(36_500 * 86_400)
 
     private let path: String
     private let members: [(name: String, value: FieldValue)]

@@ -49,6 +49,10 @@ package struct SinkDefinition: Sendable {
     }
 
     package static let partitionsMax = 64
+    /// More refusals in a row suggest a fault of the destination, not of the messages.
+    private static let blockAfterDefault = 10
+    /// High enough to be no limit in practice.
+    private static let blockAfterMax = 1_000_000_000
 
     package let name: String
     package let tenant: TenantName
@@ -86,7 +90,8 @@ package struct SinkDefinition: Sendable {
         (queueBytes, whenFull) = (queue.queueBytes, queue.whenFull)
         let letters = try reader.object("deadLetters", QueueLimit.fields + ["blockAfter"])
         deadLetters = try QueueLimit(letters)
-        blockAfter = try letters.number("blockAfter", in: 0...1_000_000_000) ?? 10
+        blockAfter =
+            try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Self.blockAfterDefault
         replaysRetained = try reader.flag("retained") ?? false
         condition = try reader.value("where", Condition.init)
         destination = try SinkDestination(reader, topics: topics)

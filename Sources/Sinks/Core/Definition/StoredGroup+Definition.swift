@@ -3,6 +3,9 @@ import Policy
 
 /// Reads the JSON form of a declared group, by the same rules as that of a sink.
 extension StoredGroup {
+    /// From the smallest `SessionQueueBytes` to a size that is no limit in practice.
+    private static let queueSizes = (1 << 10)...(1 << 40)
+
     package init(_ name: String, in tenant: TenantName, json: [UInt8]) throws(DefinitionError) {
         let reader = try DefinitionReader(
             name: name, json: json,
@@ -12,8 +15,8 @@ extension StoredGroup {
             filter: try reader.required("filter", example: "jobs/#", TopicText.filter))
         strategy = try reader.value("strategy", Self.strategy) ?? .balanced
         keepsWithoutMembers = try reader.flag("keepWithoutMembers") ?? false
-        age = try reader.duration("maxAge", in: .seconds(1) ... .seconds(36_500 * 86_400)) ?? .zero
-        queueBytes = try reader.size("queueBytes", in: 1 << 10...1 << 40) ?? 0
+        age = try reader.duration("maxAge", in: DefinitionReader.messageAges) ?? .zero
+        queueBytes = try reader.size("queueBytes", in: Self.queueSizes) ?? 0
     }
 
     private static func strategy(_ text: String) throws(DefinitionError) -> GroupStrategy {

@@ -13,7 +13,7 @@ extension StoredStream {
         keyLevel = try reader.value("key", Self.keyLevel) ?? nil
         partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
         let keep = try reader.object("keep", ["age", "bytes"])
-        age = try keep.duration("age", in: .seconds(1) ... .seconds(36_500 * 86_400)) ?? age
+        age = try keep.duration("age", in: DefinitionReader.messageAges) ?? age
         let least = Self.partitionBytes.lowerBound
         let most = Self.partitionBytes.upperBound
         bytes = try keep.size("bytes", in: least * partitions...most * Self.partitionsMax) ?? bytes

@@ -1,5 +1,16 @@
 /// The fields of one Protocol Buffers message, read without a schema.
 struct ProtobufMessage {
+    /// The low three bits of a tag. The others are the field's number, which starts at 1.
+    private enum WireType: UInt64 {
+        case varint = 0
+        case fixed64 = 1
+        case block = 2
+        case fixed32 = 5
+    }
+
+    /// 64 bits, at seven bits a byte.
+    private static let varintBytesMax = 10
+
     /// Bounds the memory for one message.
     private static var fieldsMax: Int { 262_144 }
 
@@ -10,22 +21,24 @@ struct ProtobufMessage {
     init?(_ bytes: ArraySlice<UInt8>) {
         var rest = bytes
         while !rest.isEmpty {
-            guard let tag = Self.varint(&rest), tag >= 8,
-                numbers.count + blocks.count < Self.fieldsMax
-            else { return nil }
+            guard let tag = Self.varint(&rest), let type = WireType(rawValue: tag & 7) else {
+                return nil
+            }
             let field = tag >> 3
-            let type = tag & 7
-            guard
-                let value = type == 0 || type == 2
-                    ? Self.varint(&rest) : type == 1 ? 8 : type == 5 ? 4 : nil,
-                type == 0 || value <= rest.count
-            else { return nil }
-            let block = rest.prefix(type == 0 ? 0 : Int(value))
-            rest.removeFirst(block.count)
-            if type == 2 {
+            guard field > 0, numbers.count + blocks.count < Self.fieldsMax else { return nil }
+            switch type {
+            case .varint:
+                guard let value = Self.varint(&rest) else { return nil }
+                numbers.append((field, value))
+            case .fixed64, .fixed32:
+                guard let value = Self.take(type == .fixed64 ? 8 : 4, from: &rest) else {
+                    return nil
+                }
+                numbers.append((field, Self.littleEndian(value)))
+            case .block:
+                guard let count = Self.varint(&rest), let block = Self.take(count, from: &rest)
+                else { return nil }
                 blocks.append((field, block))
-            } else {
-                numbers.append((field, type == 0 ? value : Self.littleEndian(block)))
             }
         }
     }
@@ -48,8 +61,18 @@ struct ProtobufMessage {
         bytes.reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
+    private static func take(_ count: UInt64, from rest: inout ArraySlice<UInt8>)
+        -> ArraySlice<UInt8>?
+    {
+        guard count <= rest.count else { return nil }
+        defer { rest.removeFirst(Int(count)) }
+        return rest.prefix(Int(count))
+    }
+
     private static func varint(_ rest: inout ArraySlice<UInt8>) -> UInt64? {
-        guard let last = rest.prefix(10).firstIndex(where: { $0 < 0x80 }) else { return nil }
+        guard let last = rest.prefix(varintBytesMax).firstIndex(where: { $0 < 0x80 }) else {
+            return nil
+        }
         defer { rest = rest[(last + 1)...] }
         return rest[...last].reversed().reduce(0) { $0 << 7 | UInt64($1 & 0x7F) }
     }

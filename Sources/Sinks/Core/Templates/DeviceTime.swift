@@ -2,6 +2,16 @@ import Base
 
 /// A time in a payload: RFC 3339 text, where no zone means UTC, or a number since 1970.
 struct DeviceTime {
+    /// Seconds, milliseconds and microseconds. Each limit is in the year 5138 in its own unit, and
+    /// in 1973 in the next.
+    private static let units: [(below: Double, nanoseconds: Int64)] = [
+        (1e11, 1_000_000_000), (1e14, 1_000_000), (1e17, 1_000),
+    ]
+    /// More would overflow `Int64` as nanoseconds.
+    private static let microsecondsMax = 9e15
+    /// Longer than any time, so a large field is not parsed.
+    private static let textBytesMax = 64
+
     let nanoseconds: Int64
 
     /// A number's size tells its unit, which is unambiguous from 1974 on.
@@ -13,16 +23,15 @@ struct DeviceTime {
 
     private static func scale(_ number: TemplateNumber) -> Int64? {
         let size = number.double
-        let unit: Int64 =
-            size < 1e11 ? 1_000_000_000 : size < 1e14 ? 1_000_000 : size < 1e17 ? 1_000 : 1
+        let unit = units.first { size < $0.below }?.nanoseconds ?? 1
         if case .whole(let exact) = number.applying(.multiply, .whole(unit)) { return exact }
         // A double has too few digits for nanoseconds.
         let microseconds = (size * Double(unit) / 1_000).rounded()
-        return microseconds.magnitude < 9e15 ? Int64(microseconds) * 1_000 : nil
+        return microseconds.magnitude < microsecondsMax ? Int64(microseconds) * 1_000 : nil
     }
 
     private static func parse(_ value: FieldValue) -> Int64? {
-        guard value.bytes.count <= 64,
+        guard value.bytes.count <= textBytesMax,
             let time = WallTime(utc: value.string) ?? WallTime(utc: value.string + "Z"),
             time.milliseconds < Int64.max / 1_000_000
         else { return nil }

@@ -34,9 +34,13 @@ enum MessageField: Hashable, Sendable {
 
 /// Looks up the fields of one message. It validates the payload as JSON at most once.
 package struct MessageFields {
+    /// Bounds the rows that one message can become.
     static let itemsMax = 10_000
     /// The bytes that the functions and rows of one message may read and write.
     private static let budget = 128 << 20
+    /// Keeps the rows of consecutive messages apart. It is prime, so that its multiples reach every
+    /// nanosecond of a millisecond before they repeat.
+    private static let serialsPerMessage: UInt64 = 1_009
 
     let message: SinkMessage
     /// Whether the result has something of the payload, or a value that stands in for it.
@@ -94,7 +98,8 @@ package struct MessageFields {
     /// of one millisecond apart, and is the same in every copy.
     var nanoseconds: UInt64 {
         let serial =
-            item.map { message.id.sequence &* 1_009 &+ UInt64($0.index) } ?? message.id.sequence
+            item.map { message.id.sequence &* Self.serialsPerMessage &+ UInt64($0.index) }
+            ?? message.id.sequence
         return message.time.milliseconds &* 1_000_000 &+ serial % 1_000_000
     }
 

@@ -21,11 +21,15 @@ enum TemplateFunction: String, CaseIterable {
         }
     }
 
+    /// Allows for a result that is several times as long as the arguments, as after escaping.
+    private static let costPerByte = 8
+
     /// A bound on the bytes that a call reads and writes.
     func cost(_ arguments: [FieldValue]) -> Int {
         let first = arguments[0].bytes.count
         let others = arguments.dropFirst().reduce(0) { $0 + $1.bytes.count }
-        return self == .replace || self == .split ? first * (others + 1) : 8 * (first + others)
+        return self == .replace || self == .split
+            ? first * (others + 1) : Self.costPerByte * (first + others)
     }
 
     /// No argument is null. Nil if one has the wrong type. `published` is the message's time.

@@ -41,9 +41,12 @@ enum TemplateNumber {
         return double < other.double
     }
 
+    /// The decimal digits that a `Double` always preserves.
+    private static let digitsMax = 15
+
     func rounded(_ rule: FloatingPointRoundingRule, digits: Int = 0) -> TemplateNumber {
         guard case .real(let number) = self else { return self }
-        let scale = (0..<min(digits, 15)).reduce(1.0) { scale, _ in scale * 10 }
+        let scale = (0..<min(digits, Self.digitsMax)).reduce(1.0) { scale, _ in scale * 10 }
         return .real((number * scale).rounded(rule) / scale)
     }
 
