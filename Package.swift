@@ -210,7 +210,7 @@ var targets: [Target] = [
         ]),
     .target(
         name: "PerfReport", dependencies: ["Base"], path: "Perf/Report",
-        swiftSettings: swiftSettings),
+        swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
 ]
 
@@ -272,12 +272,14 @@ if !coreOnly {
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
-        module(
-            "Migration",
-            [
+        // A migration runs once, so a shorter build is worth more than its speed.
+        .target(
+            name: "Migration",
+            dependencies: [
                 "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
-            ]),
+            ], path: "Sources/Migration",
+            swiftSettings: sourceSettings + [.unsafeFlags(["-Onone"])]),
         module(
             "ApusKit",
             [
