@@ -62,7 +62,8 @@ extension EventLoop {
             !record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight])
                 || record.pointee.outputCount > options.outputLow
         else { return nil }
-        var (bytes, next) = (0, record.pointee.outputHead)
+        var bytes = 0
+        var next = record.pointee.outputHead
         while next >= 0 {
             let segment = segments[pointer: next].pointee
             if segment.isOwner { bytes += BlockPool.capacity(holding: Int(segment.capacity)) }

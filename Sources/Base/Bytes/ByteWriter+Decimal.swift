@@ -2,8 +2,12 @@
 extension ByteWriter {
     /// Pads with zeros to `width` digits.
     package mutating func append(decimal value: UInt64, width: Int = 1) {
-        var (digits, rest) = (0, value)
-        while rest > 0 || digits < width { (digits, rest) = (digits + 1, rest / 10) }
+        var digits = 0
+        var rest = value
+        while rest > 0 || digits < width {
+            digits += 1
+            rest /= 10
+        }
         rest = value
         append(count: digits) { start in
             for offset in (0..<digits).reversed() {

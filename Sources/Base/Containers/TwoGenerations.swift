@@ -28,7 +28,10 @@ package struct TwoGenerations<Key: Hashable, Value> {
     /// Returns the discarded generation, so that the caller can free it outside a lock.
     @discardableResult
     package mutating func rotate() -> [Key: Value] {
-        defer { (older, newer) = (newer, [:]) }
+        defer {
+            older = newer
+            newer = [:]
+        }
         return older
     }
 }

@@ -9,14 +9,18 @@ package struct CachedWallClock {
     private var readAt: Instant
     private var reading: WallTime
 
-    package init(now: Instant, wallTime: WallTime) { (readAt, reading) = (now, wallTime) }
+    package init(now: Instant, wallTime: WallTime) {
+        readAt = now
+        reading = wallTime
+    }
 
     package mutating func time(at now: Instant, _ readWallTime: () -> WallTime) -> WallTime {
         let passed = now.nanoseconds(since: readAt) / 1_000_000
         guard passed >= Self.refreshInterval else {
             return WallTime(milliseconds: reading.milliseconds &+ passed)
         }
-        (readAt, reading) = (now, readWallTime())
+        readAt = now
+        reading = readWallTime()
         return reading
     }
 }

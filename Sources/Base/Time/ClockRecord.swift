@@ -14,7 +14,9 @@ package struct ClockRecord: Equatable, Sendable {
         package var wallTime: WallTime
 
         package init(boot: UInt64, now: Instant, wallTime: WallTime) {
-            (self.boot, self.now, self.wallTime) = (boot, now, wallTime)
+            self.boot = boot
+            self.now = now
+            self.wallTime = wallTime
         }
     }
 

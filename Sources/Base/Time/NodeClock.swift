@@ -67,10 +67,8 @@ package final class NodeClock: Sendable {
         get {
             guard cells.acquire(Cell.hasLeads.rawValue) != 0 else { return nil }
             // The two may be of successive updates.
-            let (low, high) = (
-                Int64(bitPattern: cells.load(Cell.lowLead.rawValue)),
-                Int64(bitPattern: cells.load(Cell.highLead.rawValue))
-            )
+            let low = Int64(bitPattern: cells.load(Cell.lowLead.rawValue))
+            let high = Int64(bitPattern: cells.load(Cell.highLead.rawValue))
             return min(low, high)...max(low, high)
         }
         set {

@@ -106,7 +106,8 @@ extension EventLoop {
         let tail = record.pointee.outputTail
         var next = detachPlain(record)
         let isSending = record.pointee.outputHead >= 0
-        var (isSealed, sealedCount) = (true, 0)
+        var isSealed = true
+        var sealedCount = 0
         while next >= 0 {
             let segment = segments[pointer: next].pointee
             var count = Int(segment.end - segment.start)

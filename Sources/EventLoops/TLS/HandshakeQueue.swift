@@ -36,7 +36,8 @@ package struct HandshakeQueue {
     private let orderedMax: Int
 
     package init(_ limits: TLSLimits) {
-        (waitingMax, orderedMax) = (limits.waitingMax, limits.orderedStepsMax)
+        waitingMax = limits.waitingMax
+        orderedMax = limits.orderedStepsMax
     }
 
     var isEmpty: Bool { entryCount == 0 }

@@ -33,7 +33,10 @@ package struct MachineWatch {
         -> [Line]
     {
         let lead = wallTime.lead(over: NodeClock.time(at: now, origin: 0))
-        defer { (wallLead, status) = (lead, current) }
+        defer {
+            wallLead = lead
+            status = current
+        }
         return jump(by: lead - (wallLead ?? lead), "") + skew(current.clockSkew) + disk(current)
     }
 
@@ -64,7 +67,8 @@ package struct MachineWatch {
             ]
         }
         if current.isDiskSlow, !status.isDiskSlow {
-            let (own, others) = (current.syncTime.nanoseconds, current.peerSyncTime.nanoseconds)
+            let own = current.syncTime.nanoseconds
+            let others = current.peerSyncTime.nanoseconds
             let text =
                 "DISK_SLOW a sync of the slow disk takes \(own / 1_000_000) ms, and "
                 + "\(others / 1_000_000) ms on the other nodes; this node hands over its ranges"

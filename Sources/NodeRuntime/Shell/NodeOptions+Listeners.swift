@@ -106,7 +106,8 @@ extension NodeOptions {
         cluster?.node = node
         cluster?.epoch = epoch
         consensus.seed = seed
-        (consensus.storedVersion, consensus.witness) = (directory.format, opened.memory.witness)
+        consensus.storedVersion = directory.format
+        consensus.witness = opened.memory.witness
         consensus.isFront = isFront
         consensus.epoch = epoch
         consensus.workers = workers

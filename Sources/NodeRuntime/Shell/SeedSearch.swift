@@ -21,7 +21,8 @@ final class SeedSearch: Sendable {
     private let background = Guarded<Latch?>(nil)
 
     init(_ seeds: [SeedAddress], reportingTo found: Guarded<[SeedShell.Response]> = Guarded([])) {
-        (self.seeds, self.found) = (seeds, found)
+        self.seeds = seeds
+        self.found = found
     }
 
     deinit { background.withLock { $0?.open() } }

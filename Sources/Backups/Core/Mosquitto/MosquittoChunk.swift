@@ -10,7 +10,10 @@ struct MosquittoChunk {
     private(set) var rest: ArraySlice<UInt8>
     private let path: String
 
-    init(_ bytes: ArraySlice<UInt8>, path: String) { (rest, self.path) = (bytes, path) }
+    init(_ bytes: ArraySlice<UInt8>, path: String) {
+        rest = bytes
+        self.path = path
+    }
 
     func damage(_ problem: String) -> PolicyFileError {
         PolicyFileError(

@@ -81,7 +81,8 @@ package struct MosquittoDatabase {
                 remedy: "start and stop mosquitto 2.0 with an older file, which converts it")
         }
         repeat {
-            let (kind, length) = try (file.number(UInt32.self), file.number(UInt32.self))
+            let kind = try file.number(UInt32.self)
+            let length = try file.number(UInt32.self)
             var chunk = MosquittoChunk(try file.take(Int(length)), path: path)
             switch kind {
             case 1: try readState(&chunk)
@@ -126,7 +127,8 @@ package struct MosquittoDatabase {
     private mutating func readClient(_ chunk: inout MosquittoChunk, hasUser: Bool)
         throws(PolicyFileError)
     {
-        let (expiresAt, seconds) = try (chunk.time(), chunk.number(UInt32.self))
+        let expiresAt = try chunk.time()
+        let seconds = try chunk.number(UInt32.self)
         try chunk.take(2)
         let idCount = try chunk.length()
         if hasUser { try chunk.take(2) }
@@ -144,15 +146,22 @@ package struct MosquittoDatabase {
     }
 
     private mutating func readDelivery(_ chunk: inout MosquittoChunk) throws(PolicyFileError) {
-        let (id, packetID) = try (chunk.number(UInt64.self), chunk.number(UInt16.self))
-        let (idCount, qos) = try (chunk.length(), chunk.qos().rawValue)
-        let (state, flags) = try (chunk.number(UInt8.self), chunk.number(UInt8.self))
+        let id = try chunk.number(UInt64.self)
+        let packetID = try chunk.number(UInt16.self)
+        let idCount = try chunk.length()
+        let qos = try chunk.qos().rawValue
+        let state = try chunk.number(UInt8.self)
+        let flags = try chunk.number(UInt8.self)
         let direction = try chunk.number(UInt8.self)
         guard state <= Self.queuedState, direction <= 1 else {
             throw chunk.damage("a queued message has an unknown state")
         }
-        let (clientID, properties) = try (chunk.text(idCount), chunk.properties())
-        guard let client = clientIndexes[clientID] else { return orphans += 1 }
+        let clientID = try chunk.text(idCount)
+        let properties = try chunk.properties()
+        guard let client = clientIndexes[clientID] else {
+            orphans += 1
+            return
+        }
         guard let message = reference(id) else { return }
         let delivery = Delivery(
             message: message, packetID: packetID, qos: qos, retain: flags >> 4 != 0,
@@ -168,14 +177,19 @@ package struct MosquittoDatabase {
 
     private mutating func readSubscription(_ chunk: inout MosquittoChunk) throws(PolicyFileError) {
         let id = try chunk.number(UInt32.self)
-        let (idCount, filterCount) = try (chunk.length(), chunk.length())
+        let idCount = try chunk.length()
+        let filterCount = try chunk.length()
         let options = try chunk.qos().rawValue | chunk.number(UInt8.self) & Self.optionBits
         try chunk.take(2)
-        let (clientID, filter) = try (chunk.text(idCount), chunk.text(filterCount))
+        let clientID = try chunk.text(idCount)
+        let filter = try chunk.text(filterCount)
         guard id <= VariableByteInteger.maximum, options >> 4 < 3 else {
             throw chunk.damage("a subscription has invalid options")
         }
-        guard let client = clientIndexes[clientID] else { return orphans += 1 }
+        guard let client = clientIndexes[clientID] else {
+            orphans += 1
+            return
+        }
         clients[client].subscriptions.append(
             StoredSubscription(filter: filter, options: options, subscriptionID: id))
     }

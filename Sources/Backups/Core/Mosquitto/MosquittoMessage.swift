@@ -24,7 +24,8 @@ package struct MosquittoMessage {
         try chunk.take(2)
         let counts = try (clientID: chunk.length(), user: chunk.length(), topic: chunk.length())
         try chunk.take(2)
-        let (qos, retain) = try (chunk.qos(), chunk.number(UInt8.self) != 0)
+        let qos = try chunk.qos()
+        let retain = try chunk.number(UInt8.self) != 0
         let clientID = try chunk.text(counts.clientID)
         user = try chunk.text(counts.user)
         let topic = try chunk.text(counts.topic)
@@ -56,6 +57,8 @@ package struct MosquittoMessage {
         }
         asksToRetain = retain
         record = head.array + properties + payload
-        (self.topic, self.clientID, hasPayload) = (topic, clientID, !payload.isEmpty)
+        self.topic = topic
+        self.clientID = clientID
+        hasPayload = !payload.isEmpty
     }
 }

@@ -28,7 +28,10 @@ struct TurnClock {
     let node: NodeClock
 
     init(now: Instant, wallTime: WallTime, _ node: NodeClock) {
-        (self.now, readTime, self.wallTime, self.node) = (now, now, wallTime, node)
+        self.now = now
+        readTime = now
+        self.wallTime = wallTime
+        self.node = node
         origin = node.origin
         steadyTime = node.steadyTime(at: now)
         messageClock = MessageClock(lead: node.messageLead)

@@ -72,7 +72,8 @@ struct InternedPlans: ~Copyable {
     private mutating func removeAll() {
         for slot in slots.indices { slots[slot].take()?.release() }
         for block in groups.values { block.release() }
-        (groups, groupBytes) = ([:], 0)
+        groups = [:]
+        groupBytes = 0
     }
 
     private func fingerprint(_ plan: RoutePlan) -> UInt32 {

@@ -38,7 +38,8 @@ package struct WildcardHistory {
     private var forgottenThrough: UInt64 = 0
 
     package init(hasher: TableHash, filtersMax: Int) {
-        (self.hasher, self.filtersMax) = (hasher, filtersMax)
+        self.hasher = hasher
+        self.filtersMax = filtersMax
     }
 
     var byteCount: Int { (recent.capacity + older.capacity) * 22 }
@@ -50,7 +51,8 @@ package struct WildcardHistory {
         let shape = Self.shape(of: filter)
         known.shapes.removeAll { $0.shape == shape }
         guard shape.levels <= UInt64.bitWidth, let key = key(filter, shape, tenant) else {
-            return known = Tenant(forgottenThrough: number)
+            known = Tenant(forgottenThrough: number)
+            return
         }
         if known.shapes.count == Self.shapesMax {
             known.forgottenThrough = known.shapes.removeFirst().changed
@@ -58,14 +60,20 @@ package struct WildcardHistory {
         known.shapes.append((shape, number))
         recent[key] = number
         guard recent.count >= filtersMax else { return }
-        (older, recent) = (recent, [:])
-        (filtersForgottenThrough, olderThrough) = (olderThrough, number)
+        older = recent
+        recent = [:]
+        filtersForgottenThrough = olderThrough
+        olderThrough = number
     }
 
     /// Makes the changes up to `number` count as matching every topic.
     package mutating func forget(through number: UInt64) {
         forgottenThrough = number
-        if !tenants.isEmpty { (tenants, recent, older) = ([:], [:], [:]) }
+        if !tenants.isEmpty {
+            tenants = [:]
+            recent = [:]
+            older = [:]
+        }
     }
 
     /// False only if no change after `since` has a filter that matches the topic.
@@ -92,7 +100,8 @@ package struct WildcardHistory {
     /// Hashes the levels that are literal in `shape`. Returns nil if their number does not fit.
     private func key(_ name: UnsafeRawBufferPointer, _ shape: Shape, _ tenant: UInt32) -> UInt64? {
         let form = UInt64(tenant) << 32 | UInt64(shape.levels) << 1 | (shape.matchesRest ? 1 : 0)
-        var (key, start) = (hasher.hash(hasher.hash(form) ^ shape.singleLevels), 0)
+        var key = hasher.hash(hasher.hash(form) ^ shape.singleLevels)
+        var start = 0
         for level in 0..<shape.levels {
             guard start <= name.count else { return nil }
             let end = name[start...].firstIndex(of: UInt8(ascii: "/")) ?? name.count

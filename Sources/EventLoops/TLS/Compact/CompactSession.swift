@@ -126,7 +126,8 @@ final class CompactSession {
         guard reading.update(suite) else {
             return fail(TLS1_AD_INTERNAL_ERROR, "cannot update the keys", space)
         }
-        (keyUpdates, keyUpdateBytes) = (keyUpdates + 1, 0)
+        keyUpdates += 1
+        keyUpdateBytes = 0
         if request == 1 { owesKeyUpdate = true }
         return Self.noData
     }
@@ -166,7 +167,10 @@ final class CompactSession {
         let count = content.count + suite.overhead
         guard mayWrite, let record = apus_tls_reserve(space.pipe, count),
             space.cipher.seal(content, type: UInt8(type), into: record, &writing, suite)
-        else { return mayWrite = false }
+        else {
+            mayWrite = false
+            return
+        }
         space.pipe.pointee.out_count += count
     }
 }

@@ -35,9 +35,9 @@ package final class RecordCipher {
         let bytes = UnsafeMutableRawBufferPointer(
             start: record, count: content.count + suite.overhead)
         let length = UInt16(bytes.count - RecordSuite.headerBytes)
-        (bytes[0], bytes[1], bytes[2]) = (
-            suite.isTLS13 ? UInt8(SSL3_RT_APPLICATION_DATA) : type, 3, 3
-        )
+        bytes[0] = suite.isTLS13 ? UInt8(SSL3_RT_APPLICATION_DATA) : type
+        bytes[1] = 3
+        bytes[2] = 3
         record.storeBytes(of: length.bigEndian, toByteOffset: 3, as: UInt16.self)
         if suite.explicitNonceBytes > 0 {
             let nonce = keys.sequence &+ keys.nonceOffset
@@ -72,10 +72,12 @@ package final class RecordCipher {
     ) -> Bool {
         let body = (record + suite.contentOffset).assumingMemoryBound(to: UInt8.self)
         let bodyCount = count - suite.contentOffset - RecordSuite.tagBytes
-        let (tag, tagCount) = (body + bodyCount, Int32(RecordSuite.tagBytes))
+        let tag = body + bodyCount
+        let tagCount = Int32(RecordSuite.tagBytes)
         let additionalCount = prepare(record, bodyCount, keys, suite)
         let nonce = scratch.assumingMemoryBound(to: UInt8.self)
-        var (written, rest): (Int32, Int32) = (0, 0)
+        var written: Int32 = 0
+        var rest: Int32 = 0
         guard let context = contexts[suite.cipher.rawValue] ?? makeContext(suite.cipher),
             EVP_CipherInit_ex2(context, nil, keys.key, nonce, encrypts ? 1 : 0, nil) == 1,
             encrypts || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, tagCount, tag) == 1,

@@ -100,7 +100,8 @@ package final class TakeoverProof {
     private static func lastRecord(
         of records: UnsafeRawBufferPointer
     ) -> (UnsafeRawBufferPointer, earlier: UInt64)? {
-        var (offset, earlier): (Int, UInt64) = (0, 0)
+        var offset = 0
+        var earlier: UInt64 = 0
         while offset + RecordSuite.headerBytes <= records.count,
             records[offset] == SSL3_RT_APPLICATION_DATA,
             let count = TLSEngine.recordCount(records, offset)
@@ -108,7 +109,8 @@ package final class TakeoverProof {
             if offset + count == records.count {
                 return (UnsafeRawBufferPointer(rebasing: records[offset...]), earlier)
             }
-            (offset, earlier) = (offset + count, earlier + 1)
+            offset += count
+            earlier += 1
         }
         return nil
     }

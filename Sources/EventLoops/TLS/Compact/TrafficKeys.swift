@@ -58,7 +58,8 @@ package struct TrafficKeys: ~Copyable {
         of ssl: OpaquePointer, _ suite: RecordSuite, client: inout TrafficKeys,
         server: inout TrafficKeys
     ) -> Bool {
-        let (keys, vectors) = (suite.keyBytes, suite.vectorBytes)
+        let keys = suite.keyBytes
+        let vectors = suite.vectorBytes
         let count = suite.secretBytes + 2 * (keys + vectors)
         let master = UnsafeMutablePointer<UInt8>.allocate(capacity: count)
         defer {
@@ -81,7 +82,8 @@ package struct TrafficKeys: ~Copyable {
         client.vector.update(from: block + 2 * keys, count: vectors)
         server.vector.update(from: block + 2 * keys + vectors, count: vectors)
         // The Finished messages were the first records under these keys.
-        (client.sequence, server.sequence) = (1, 1)
+        client.sequence = 1
+        server.sequence = 1
         return true
     }
 }

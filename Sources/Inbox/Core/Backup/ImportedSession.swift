@@ -19,7 +19,9 @@ package struct ImportedSession {
         package var packetID: UInt16?
 
         package init(record: [UInt8]?, qos: UInt8, retain: Bool) {
-            (self.record, self.qos, self.retain) = (record, qos, retain)
+            self.record = record
+            self.qos = qos
+            self.retain = retain
         }
     }
 

@@ -155,7 +155,10 @@ package enum InboxCommand: Equatable, Sendable {
             case .defineStream: .defineStream(DefineStreamCommand(&fields))
             case .purgeStream: .purgeStream(PurgeStreamCommand(&fields))
             case .feed: .feed(FeedCommand(&fields))
-            case .declareGroup: .declareGroup(SessionName(&fields), GroupDeclaration(&fields))
+            case .declareGroup:
+                .declareGroup(
+                    SessionName(&fields),
+                    GroupDeclaration(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .cancelDelayed:
                 .cancelDelayed(

@@ -296,7 +296,9 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> OutboxReadyMessage? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
-        let (publisher, source, flags) = (SessionName(&fields), OutboxSource(&fields), fields.u8())
+        let publisher = SessionName(&fields)
+        let source = OutboxSource(&fields)
+        let flags = fields.u8()
         if flags > 3 { fields.fail() }
         var message = OutboxReadyMessage(
             publisher: publisher, source: source, isWill: flags & 1 != 0, record: fields.bytes32())

@@ -136,7 +136,11 @@ package enum InboxQuery: Equatable, Sendable {
             case .declaration: .declaration(SessionName(&fields))
             case .delayed: .delayed(DelayedQuery(&fields))
             case .replays: .replays(SessionName(&fields))
-            case .records: .records(SessionName(&fields), from: fields.u64(), limit: fields.u32())
+            case .records:
+                .records(
+                    SessionName(&fields),
+                    from: fields.u64(),
+                    limit: fields.u32())
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))

@@ -14,9 +14,10 @@ package struct PushedEntry {
         sequence: UInt64, record: UnsafeRawBufferPointer,
         subscriptionIDs: UnsafeBufferPointer<UInt32>, flags: PushFlags
     ) {
-        (self.sequence, self.record, self.subscriptionIDs, self.flags) = (
-            sequence, record, subscriptionIDs, flags
-        )
+        self.sequence = sequence
+        self.record = record
+        self.subscriptionIDs = subscriptionIDs
+        self.flags = flags
     }
 
     package var copy: PushMessage.Entry {

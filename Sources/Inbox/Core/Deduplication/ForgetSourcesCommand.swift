@@ -21,7 +21,10 @@ package struct ForgetSourcesCommand: Equatable, Sendable {
 
 extension ForgetSourcesCommand {
     init(_ fields: inout FieldReader) {
-        self.init(session: SessionName(&fields), usedBefore: fields.u64(), first: fields.u64())
+        self.init(
+            session: SessionName(&fields),
+            usedBefore: fields.u64(),
+            first: fields.u64())
         if fields.remaining > 0 { pending = PendingSources(&fields) }
     }
 

@@ -47,16 +47,19 @@ struct SourceMarks {
 
     mutating func put(_ mark: SourceMark) {
         guard let (page, index) = position(of: mark.key) else {
-            (pages, count) = ([[mark]], 1)
+            pages = [[mark]]
+            count = 1
             return
         }
         if index < pages[page].count, pages[page][index].key == mark.key {
-            return pages[page][index] = mark
+            pages[page][index] = mark
+            return
         }
         pages[page].insert(mark, at: index)
         count += 1
         guard pages[page].count >= Self.pageMax else { return }
-        let (full, middle) = (pages[page], Self.pageMax / 2)
+        let full = pages[page]
+        let middle = Self.pageMax / 2
         pages.replaceSubrange(page...page, with: [Array(full[..<middle]), Array(full[middle...])])
     }
 

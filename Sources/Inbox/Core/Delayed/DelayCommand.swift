@@ -17,10 +17,11 @@ package struct DelayCommand: Equatable, Sendable {
         tenant: [UInt8], topic: [UInt8], dueAt: WallTime, delayMilliseconds: UInt64,
         envelope: [UInt8]
     ) {
-        (self.tenant, topicHash, self.dueAt) = (
-            tenant, DelayedShards.hash(of: topic), dueAt.milliseconds
-        )
-        (self.delayMilliseconds, self.envelope) = (delayMilliseconds, envelope)
+        self.tenant = tenant
+        topicHash = DelayedShards.hash(of: topic)
+        self.dueAt = dueAt.milliseconds
+        self.delayMilliseconds = delayMilliseconds
+        self.envelope = envelope
     }
 
     package var shard: SessionName {
@@ -54,8 +55,11 @@ package struct DelayCommand: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        (tenant, topicHash, dueAt) = (fields.bytes16(), fields.u32(), min(fields.u64(), 1 << 60))
-        (delayMilliseconds, envelope) = (min(fields.u64(), 1 << 50), fields.bytes32())
+        tenant = fields.bytes16()
+        topicHash = fields.u32()
+        dueAt = min(fields.u64(), 1 << 60)
+        delayMilliseconds = min(fields.u64(), 1 << 50)
+        envelope = fields.bytes32()
         if fields.remaining > 0 { source = OutboxSource(&fields) }
     }
 }

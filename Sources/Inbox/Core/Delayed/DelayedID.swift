@@ -7,7 +7,10 @@ package struct DelayedID: Comparable, Sendable {
     package let dueAt: UInt64
     package let number: UInt64
 
-    package init(dueAt: UInt64, number: UInt64) { (self.dueAt, self.number) = (dueAt, number) }
+    package init(dueAt: UInt64, number: UInt64) {
+        self.dueAt = dueAt
+        self.number = number
+    }
 
     package static func < (left: Self, right: Self) -> Bool {
         (left.dueAt, left.number) < (right.dueAt, right.number)
@@ -18,7 +21,10 @@ package struct DelayedID: Comparable, Sendable {
         writer.append(bigEndian: number)
     }
 
-    init(_ fields: inout FieldReader) { self.init(dueAt: fields.u64(), number: fields.u64()) }
+    init(_ fields: inout FieldReader) {
+        dueAt = fields.u64()
+        number = fields.u64()
+    }
 }
 
 /// The records among which a tenant's delayed messages are divided by topic. Their number and names

@@ -23,12 +23,17 @@ final class DelayedIndex {
     var first: Entry? { chunks.first?.first }
 
     func insert(_ entry: Entry) {
-        (count, cost) = (count + 1, cost + entry.cost)
-        guard !chunks.isEmpty else { return chunks = [[entry]] }
+        count += 1
+        cost += entry.cost
+        guard !chunks.isEmpty else {
+            chunks = [[entry]]
+            return
+        }
         let at = chunk(for: entry.id)
         chunks[at].insert(entry, at: chunks[at].lastIndex { $0.id < entry.id }.map { $0 + 1 } ?? 0)
         guard chunks[at].count == Self.chunkMax else { return }
-        let (full, half) = (chunks[at], Self.chunkMax / 2)
+        let full = chunks[at]
+        let half = Self.chunkMax / 2
         chunks[at...at] = [Array(full[..<half]), Array(full[half...])]
     }
 
@@ -39,13 +44,16 @@ final class DelayedIndex {
         }
         let entry = chunks[at].remove(at: position)
         if chunks[at].isEmpty { chunks.remove(at: at) }
-        (count, cost) = (count - 1, cost - entry.cost)
+        count -= 1
+        cost -= entry.cost
         return entry
     }
 
     /// The entries that a query wants, and where the next query begins if more may follow.
     func page(_ query: DelayedQuery) -> (entries: [Entry], next: DelayedID?) {
-        var (found, bytes, scanned) = ([Entry](), 0, 0)
+        var found: [Entry] = []
+        var bytes = 0
+        var scanned = 0
         for entry in chunks[chunk(for: query.first)...].joined() where entry.id >= query.first {
             guard found.count < query.limit, bytes < DelayedShards.pageBytes,
                 scanned < DelayedShards.scannedMax

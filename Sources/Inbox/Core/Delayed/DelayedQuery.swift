@@ -8,7 +8,9 @@ package struct DelayedQuery: Equatable, Sendable {
     let topicHash: UInt32?
 
     package init(_ shard: SessionName, from first: DelayedID, limit: Int, topicHash: UInt32?) {
-        (self.shard, self.first, self.topicHash) = (shard, first, topicHash)
+        self.shard = shard
+        self.first = first
+        self.topicHash = topicHash
         self.limit = min(limit, InboxLimits.listPageMax)
     }
 
@@ -21,7 +23,9 @@ package struct DelayedQuery: Equatable, Sendable {
 
     init(_ fields: inout FieldReader) {
         self.init(
-            SessionName(&fields), from: DelayedID(&fields), limit: Int(fields.u16()),
+            SessionName(&fields),
+            from: DelayedID(&fields),
+            limit: Int(fields.u16()),
             topicHash: fields.remaining > 0 ? fields.u32() : nil)
     }
 }

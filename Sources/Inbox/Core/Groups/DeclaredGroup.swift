@@ -29,9 +29,9 @@ final class DeclaredGroup {
     }
 
     init(_ row: inout FieldReader) {
-        (declaration, removalTime, barriers) = (
-            GroupDeclaration(&row), row.u64(), row.list16 { $0.u64() }
-        )
+        declaration = GroupDeclaration(&row)
+        removalTime = row.u64()
+        barriers = row.list16 { $0.u64() }
     }
 }
 

@@ -47,11 +47,12 @@ package struct GroupDeclaration: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        (revision, ageMilliseconds, queueBytes) = (
-            fields.u64(), min(fields.u64(), 1 << 50), fields.u64()
-        )
+        revision = fields.u64()
+        ageMilliseconds = min(fields.u64(), 1 << 50)
+        queueBytes = fields.u64()
         strategy = GroupStrategy(code: fields.u8())
-        (keepsWithoutMembers, isWithdrawn) = (fields.flag(), fields.flag())
+        keepsWithoutMembers = fields.flag()
+        isWithdrawn = fields.flag()
     }
 
     /// Decodes the response to `InboxQuery.declaration`: the revision that is in force with its

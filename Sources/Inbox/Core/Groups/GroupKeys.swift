@@ -56,7 +56,10 @@ struct GroupKeys {
 
     mutating func hold(_ key: MemberTag, at member: [UInt8]) {
         holdings[key, default: Holding(member: member)].count += 1
-        if key == .single, active != member { (active, slots[Self.slotCount]) = (member, nil) }
+        if key == .single, active != member {
+            active = member
+            slots[Self.slotCount] = nil
+        }
     }
 
     /// Returns the oldest entry that can move now, or `UInt64.max`.

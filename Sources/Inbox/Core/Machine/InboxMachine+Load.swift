@@ -80,9 +80,11 @@ extension InboxMachine {
         case .replay: extras(index).replays.append(StoredReplay(&row))
         case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:
-            addDelayed(
-                .init(id: DelayedID(&suffix), byteCount: row.u32(), topicHash: row.u32()), to: index
-            )
+            let entry = DelayedIndex.Entry(
+                id: DelayedID(&suffix),
+                byteCount: row.u32(),
+                topicHash: row.u32())
+            addDelayed(entry, to: index)
         case .will where sessions[index].pointee.role.holdsDelayedMessages:
             beginKey(index, .member)
             loading.skipsUntil = key.array

@@ -300,7 +300,8 @@ package final class InboxMachine: RangeMachine {
         owners.earlyPushes.sendAll(output.sendBuffer)
         if let position { owners.earlyPushes.ledTerm = position.term }
         if leaderTerm != nil { sessions.forEach { dropVolatileState(of: $0) } }
-        (leaderTerm, resyncStart) = (position?.term, nil)
+        leaderTerm = position?.term
+        resyncStart = nil
         workSummary = WorkSummary()
         guard let position else { return }
         time = max(time, position.time)

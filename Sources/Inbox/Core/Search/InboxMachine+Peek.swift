@@ -12,7 +12,8 @@ struct PendingPeek {
 
     /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
     func complete(_ values: [[UInt8]?], _ output: MachineOutput) {
-        var (previews, whole) = (PeekResponse(next: next), RecordsResponse(next: next))
+        var previews = PeekResponse(next: next)
+        var whole = RecordsResponse(next: next)
         for (read, known) in zip(entries, flags) {
             let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
             let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()

@@ -285,7 +285,10 @@ final class GroupLeases {
 
     /// Has the entries that wait for absent members examined again.
     func reviewAbsent() {
-        if hasPassedAbsent { (nextUnleased, hasPassedAbsent) = (0, false) }
+        if hasPassedAbsent {
+            nextUnleased = 0
+            hasPassedAbsent = false
+        }
     }
 
     /// An entry with a tag waits for that member, unless the member has left or may not read it.
@@ -387,11 +390,15 @@ final class GroupLeases {
             return leaseTurn - 1
         }
         var best: Int?
-        var (fewest, choicesLeft) = (Int.max, min(withRoom, InboxLimits.groupChoices))
+        var fewest = Int.max
+        var choicesLeft = min(withRoom, InboxLimits.groupChoices)
         for step in members.indices {
             let at = (leaseTurn + step) % members.count
             guard accepts(at) else { continue }
-            if members[at].held.count < fewest { (best, fewest) = (at, members[at].held.count) }
+            if members[at].held.count < fewest {
+                best = at
+                fewest = members[at].held.count
+            }
             choicesLeft -= 1
             if fewest == 0 || choicesLeft == 0 { break }
         }

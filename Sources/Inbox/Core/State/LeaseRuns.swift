@@ -23,7 +23,9 @@ package struct LeaseRuns {
         let current = time.milliseconds / 1_000
         guard current != second else { return }
         finishedBefore = current == second + 1 ? finished : 0
-        (second, finished, left) = (current, 0, 0)
+        second = current
+        finished = 0
+        left = 0
     }
 
     package mutating func recordFinished() { finished += 1 }

@@ -87,7 +87,8 @@ extension InboxMachine {
     }
 
     private func respond(to waiter: StreamTails.Waiter, _ log: StreamLog, _ output: MachineOutput) {
-        let (offset, end) = (waiter.query.offset, log.end(inTerm: leaderTerm ?? 0))
+        let offset = waiter.query.offset
+        let end = log.end(inTerm: leaderTerm ?? 0)
         let known = end == log.open.end ? log.tails.sealedTags.count + log.openTags.count : 0
         output.respond(waiter.ticket) { writer in
             writer.append(status: log.isDeleted ? .noSession : .ok)

@@ -13,7 +13,8 @@ package struct DefineStreamCommand: Equatable, Sendable {
 
     /// The largest generation deletes the partition.
     package init(_ partition: SessionName, generation: UInt64) {
-        (self.partition, self.generation) = (partition, generation)
+        self.partition = partition
+        self.generation = generation
     }
 
     var isDeletion: Bool { generation == .max }
@@ -25,8 +26,10 @@ package struct DefineStreamCommand: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        (partition, generation) = (SessionName(&fields), fields.u64())
-        (ageMilliseconds, bytes) = (min(fields.u64(), 1 << 50), fields.u64())
+        partition = SessionName(&fields)
+        generation = fields.u64()
+        ageMilliseconds = min(fields.u64(), 1 << 50)
+        bytes = fields.u64()
         filters = fields.list16 { $0.bytes16() }
     }
 }
@@ -38,7 +41,9 @@ package struct PurgeStreamCommand: Equatable, Sendable {
     let wall: UInt64
 
     package init(_ partition: SessionName, before offset: UInt64, wall: UInt64) {
-        (self.partition, self.offset, self.wall) = (partition, offset, wall)
+        self.partition = partition
+        self.offset = offset
+        self.wall = wall
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -47,7 +52,10 @@ package struct PurgeStreamCommand: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        self.init(SessionName(&fields), before: fields.u64(), wall: fields.u64())
+        self.init(
+            SessionName(&fields),
+            before: fields.u64(),
+            wall: fields.u64())
     }
 }
 
@@ -57,7 +65,8 @@ package struct StoredReplay: Equatable, Sendable {
     package var cursor: StreamCursor
 
     package init(_ subscription: StoredSubscription, _ cursor: StreamCursor) {
-        (self.subscription, self.cursor) = (subscription, cursor)
+        self.subscription = subscription
+        self.cursor = cursor
     }
 
     /// Decodes the response to `InboxQuery.replays`.
@@ -71,7 +80,9 @@ package struct StoredReplay: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        self.init(StoredSubscription(&fields), StreamCursor(&fields))
+        self.init(
+            StoredSubscription(&fields),
+            StreamCursor(&fields))
     }
 }
 
@@ -95,9 +106,10 @@ package struct FeedCommand: Equatable, Sendable {
     package init(
         _ session: SessionName, _ ownerEpoch: OwnerEpoch, _ replay: StoredReplay, _ action: Action
     ) {
-        (self.session, self.ownerEpoch, self.replay, self.action) = (
-            session, ownerEpoch, replay, action
-        )
+        self.session = session
+        self.ownerEpoch = ownerEpoch
+        self.replay = replay
+        self.action = action
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -115,14 +127,19 @@ package struct FeedCommand: Equatable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        (session, ownerEpoch, replay) = (
-            SessionName(&fields), OwnerEpoch(fields.u64()), StoredReplay(&fields)
-        )
+        session = SessionName(&fields)
+        ownerEpoch = OwnerEpoch(fields.u64())
+        replay = StoredReplay(&fields)
         let kind = fields.u8()
         action =
-            kind == 0
-            ? .open
-            : kind == 1 ? .close : .advance(from: StreamCursor(&fields), insert: fields.bytes32())
+            switch kind {
+            case 0: .open
+            case 1: .close
+            default:
+                .advance(
+                    from: StreamCursor(&fields),
+                    insert: fields.bytes32())
+            }
     }
 }
 

@@ -22,10 +22,13 @@ package struct StreamCursor: Equatable, Sendable {
     /// Returns nil if the start names a position that the stream has never had. `ends` has the next
     /// offset of each partition.
     package init?(_ layout: StreamLayout, at start: StreamStart, ends: [UInt64]) {
-        (self.layout, offsets) = (layout, ends)
+        self.layout = layout
+        offsets = ends
         switch start {
         case .earliest: offsets = ends.map { _ in 0 }
-        case .afterDeleted: (offsets, gaps) = (ends.map { _ in 0 }, .max)
+        case .afterDeleted:
+            offsets = ends.map { _ in 0 }
+            gaps = .max
         case .latest: break
         case .since(let time): search = .since(time)
         case .last(let count): search = .last(count)
@@ -54,11 +57,13 @@ package struct StreamCursor: Equatable, Sendable {
 
     init(_ fields: inout FieldReader) {
         layout = StreamLayout(&fields)
-        let (kind, value) = (fields.u8(), fields.u64())
+        let kind = fields.u8()
+        let value = fields.u64()
         search =
             kind == 1
             ? .since(WallTime(milliseconds: value)) : kind == 2 ? .last(Int(clamping: value)) : nil
-        (gaps, atOldest) = (fields.u64(), fields.u64())
+        gaps = fields.u64()
+        atOldest = fields.u64()
         offsets = (0..<layout.partitions).map { _ in fields.u64() }
     }
 }

@@ -20,9 +20,10 @@ package struct StreamLayout: Hashable, Sendable {
     package let partitions: Int
 
     package init(name: String, number: UInt64, keyLevel: Int?, partitions: Int) {
-        (self.name, self.number, self.keyLevel, self.partitions) = (
-            name, number, keyLevel, partitions
-        )
+        self.name = name
+        self.number = number
+        self.keyLevel = keyLevel
+        self.partitions = partitions
     }
 
     package var origin: [UInt8] {
@@ -70,8 +71,10 @@ package struct StreamLayout: Hashable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        (name, number) = (String(decoding: fields.slice16(), as: UTF8.self), fields.u64())
+        name = String(decoding: fields.slice16(), as: UTF8.self)
+        number = fields.u64()
         let level = Int(fields.u8())
-        (keyLevel, partitions) = (level == Self.wholeTopic ? nil : level, Int(fields.u8()))
+        keyLevel = level == Self.wholeTopic ? nil : level
+        partitions = Int(fields.u8())
     }
 }

@@ -43,9 +43,9 @@ final class StreamLog {
     }
 
     func define(_ command: DefineStreamCommand, at time: UInt64) {
-        (generation, ageMax, bytesMax) = (
-            command.generation, command.ageMilliseconds, command.bytes
-        )
+        generation = command.generation
+        ageMax = command.ageMilliseconds
+        bytesMax = command.bytes
         if command.isDeletion { removalTime = time + StreamLimits.tombstoneMilliseconds }
     }
 
@@ -88,7 +88,8 @@ final class StreamLog {
     func seal(continuingAt offset: UInt64) {
         if open.count > 0 { sealed.append(open) } else if first == open.first { first = offset }
         tails.sealedTags = offset == open.end ? openTags : []
-        (open, openTags) = (StreamSegment(first: offset), [])
+        open = StreamSegment(first: offset)
+        openTags = []
     }
 
     // MARK: Trimming
@@ -109,7 +110,8 @@ final class StreamLog {
     func purge(before offset: UInt64, wall: UInt64) {
         guard offset > first else { return }
         let latest = sealed.reduce(open.wallMax) { max($0, $1.wallMax) }
-        (first, trimmedWall) = (min(offset, open.end), max(trimmedWall, min(wall, latest)))
+        first = min(offset, open.end)
+        trimmedWall = max(trimmedWall, min(wall, latest))
     }
 
     /// The next messages to delete, and their segment if they are its last.
@@ -139,10 +141,14 @@ final class StreamLog {
     }
 
     func loadHead(_ row: inout FieldReader) {
-        (generation, ageMax, bytesMax, first) = (row.u64(), row.u64(), row.u64(), row.u64())
-        (deletedTo, trimmedWall, removalTime, open.first) = (
-            row.u64(), row.u64(), row.u64(), row.u64()
-        )
+        generation = row.u64()
+        ageMax = row.u64()
+        bytesMax = row.u64()
+        first = row.u64()
+        deletedTo = row.u64()
+        trimmedWall = row.u64()
+        removalTime = row.u64()
+        open.first = row.u64()
     }
 
     func load(_ segment: StreamSegment) {

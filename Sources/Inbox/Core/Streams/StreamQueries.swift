@@ -18,7 +18,8 @@ package struct StreamRead: Hashable, Sendable {
     package var now = WallTime.zero
 
     package init(_ partition: SessionName, offset: UInt64) {
-        (self.partition, self.offset) = (partition, offset)
+        self.partition = partition
+        self.offset = offset
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -34,13 +35,19 @@ package struct StreamRead: Hashable, Sendable {
     }
 
     init(_ fields: inout FieldReader) {
-        self.init(SessionName(&fields), offset: fields.u64())
+        self.init(
+            SessionName(&fields),
+            offset: fields.u64())
         let since = fields.u64()
-        (times, now, isBackward) = (since...max(since, fields.u64()), fields.time(), fields.flag())
-        let (hasTag, tag) = (fields.flag(), fields.u32())
+        times = since...max(since, fields.u64())
+        now = fields.time()
+        isBackward = fields.flag()
+        let hasTag = fields.flag()
+        let tag = fields.u32()
         self.tag = hasTag ? tag : nil
         messagesMax = min(max(Int(fields.u32()), 1), messagesMax)
-        (bytesMax, filter) = (min(Int(fields.u32()), bytesMax), fields.bytes16())
+        bytesMax = min(Int(fields.u32()), bytesMax)
+        filter = fields.bytes16()
     }
 }
 
@@ -67,7 +74,9 @@ package struct StreamPage: Sendable {
                 let count = fields.slice32().count
                 page.items.append((offset, fields.offset - count..<fields.offset))
             }
-            (page.next, page.isLast, page.hasGap) = (fields.u64(), fields.flag(), fields.flag())
+            page.next = fields.u64()
+            page.isLast = fields.flag()
+            page.hasGap = fields.flag()
             return page
         }
     }
@@ -82,9 +91,10 @@ package struct StreamTail: Equatable, Sendable {
     let serial: UInt32
 
     package init(_ partition: SessionName, offset: UInt64, worker: WorkerAddress, serial: UInt32) {
-        (self.partition, self.offset, self.worker, self.serial) = (
-            partition, offset, worker, serial
-        )
+        self.partition = partition
+        self.offset = offset
+        self.worker = worker
+        self.serial = serial
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -96,7 +106,9 @@ package struct StreamTail: Equatable, Sendable {
 
     init(_ fields: inout FieldReader) {
         self.init(
-            SessionName(&fields), offset: fields.u64(), worker: fields.address(),
+            SessionName(&fields),
+            offset: fields.u64(),
+            worker: fields.address(),
             serial: fields.u32())
     }
 }

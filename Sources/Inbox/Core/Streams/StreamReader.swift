@@ -56,7 +56,10 @@ package struct StreamReader {
         isOwn: (Int) -> Bool = { _ in true }
     ) {
         let key = cursor.layout.onlyKey(of: filter)
-        (self.cursor, self.tenant, self.filter, tag) = (cursor, tenant, filter, key?.tag)
+        self.cursor = cursor
+        self.tenant = tenant
+        self.filter = filter
+        tag = key?.tag
         partitions = (key.map { [$0.partition] } ?? Array(cursor.offsets.indices)).filter(isOwn)
         seek = partitions.isEmpty ? nil : StreamSeek(cursor, partitions: partitions)
     }
@@ -89,7 +92,10 @@ package struct StreamReader {
         else { return nil }
         current = partition
         var read = StreamRead(name(of: partition), offset: cursor.offsets[partition])
-        (read.filter, read.tag, read.messagesMax, read.now) = (filter, tag, messagesMax, now)
+        read.filter = filter
+        read.tag = tag
+        read.messagesMax = messagesMax
+        read.now = now
         seek?.prepare(&read)
         return read
     }
@@ -99,7 +105,8 @@ package struct StreamReader {
     package mutating func receive(_ page: StreamPage, _ offer: (Item) -> Outcome) -> Bool {
         if seek != nil {
             guard let found = seek?.receive(page) else { return false }
-            (cursor, seek) = (found, nil)
+            cursor = found
+            seek = nil
             return found.gaps != 0
         }
         let bit: UInt64 = 1 << current

@@ -35,9 +35,10 @@ final class StreamScan {
     private(set) var isReadingSlots = false
 
     init(_ query: StreamRead, _ ticket: QueryTicket, in log: StreamLog, end: UInt64) {
-        (self.query, self.ticket, ageMax, bytesLeft) = (
-            query, ticket, log.ageMax, max(query.bytesMax, 1)
-        )
+        self.query = query
+        self.ticket = ticket
+        ageMax = log.ageMax
+        bytesLeft = max(query.bytesMax, 1)
         let offset = min(max(query.offset, log.first), end)
         span = query.isBackward ? log.first..<offset : offset..<end
         let all =
@@ -46,7 +47,8 @@ final class StreamScan {
         if query.isBackward { inside.reverse() } else { findGaps(&inside, log) }
         segments = inside.filter { query.times.overlaps($0.wallMin...$0.wallMax) }[...]
         if let tag = query.tag, segments.contains(where: { $0.first == log.open.first }) {
-            let (first, tags) = (log.open.first, log.openTags)
+            let first = log.open.first
+            let tags = log.openTags
             openMatches = (
                 first, log.open.offsets.clamped(to: span).filter { tags[Int($0 - first)] == tag }
             )
@@ -87,7 +89,8 @@ final class StreamScan {
             let firsts = segments.prefix(slotsAtOnce).map(\.first).filter {
                 $0 != openMatches?.first
             }
-            (isReadingSlots, slotsAtOnce) = (true, min(slotsAtOnce * 4, Self.segmentsMax / 4))
+            isReadingSlots = true
+            slotsAtOnce = min(slotsAtOnce * 4, Self.segmentsMax / 4)
             return .readSlots(segments: firsts, slot: UInt8(Int(tag) % StreamLimits.slots))
         }
         if segments.isEmpty { pass(query.isBackward ? span.lowerBound : span.upperBound) }
@@ -102,7 +105,8 @@ final class StreamScan {
                 var row = FieldReader($0)
                 _ = row.u8()
                 while row.remaining >= 6 {
-                    let (tag, offset) = (row.u32(), segment.first + UInt64(row.u16()))
+                    let tag = row.u32()
+                    let offset = segment.first + UInt64(row.u16())
                     if tag == query.tag, span.contains(offset) { offsets.append(offset) }
                 }
             }
@@ -133,9 +137,8 @@ final class StreamScan {
     func writePage(_ rows: [[UInt8]], into writer: inout ByteWriter) {
         writer.append(status: .ok)
         let end = writer.count + query.bytesMax
-        var (next, isLast) = (
-            query.isBackward ? span.upperBound : span.lowerBound, span.isEmpty && !isCutShort
-        )
+        var next = query.isBackward ? span.upperBound : span.lowerBound
+        var isLast = span.isEmpty && !isCutShort
         var count = 0
         for (offset, row) in zip(chosen, rows) {
             guard row.withUnsafeBytes({ write($0, at: offset, into: &writer) }) else { continue }
@@ -143,7 +146,8 @@ final class StreamScan {
             guard count == query.messagesMax || writer.count >= end, offset != chosen.last else {
                 continue
             }
-            (next, isLast) = (after(offset), false)
+            next = after(offset)
+            isLast = false
             break
         }
         writer.append(bigEndian: UInt64(0))
@@ -156,7 +160,9 @@ final class StreamScan {
         _ bytes: UnsafeRawBufferPointer, at offset: UInt64, into writer: inout ByteWriter
     ) -> Bool {
         var row = FieldReader(bytes)
-        let (_, appendedAt, record) = (row.u8(), row.u64(), row.slice(row.remaining))
+        _ = row.u8()
+        let appendedAt = row.u64()
+        let record = row.slice(row.remaining)
         guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)),
             query.times.contains(view.fields.wallTime.milliseconds),
             view.remainingExpiry(at: query.now) != 0

@@ -17,7 +17,9 @@ struct StreamSeek {
 
     init?(_ cursor: StreamCursor, partitions: [Int]) {
         guard let search = cursor.search else { return nil }
-        (self.search, result, self.partitions) = (search, cursor, partitions[...])
+        self.search = search
+        result = cursor
+        self.partitions = partitions[...]
     }
 
     var partition: Int { partitions.first ?? 0 }
@@ -25,13 +27,14 @@ struct StreamSeek {
     func prepare(_ read: inout StreamRead) {
         switch search {
         case .since(let time):
-            (read.offset, read.times, read.messagesMax) = (
-                offset ?? 0, max(time.milliseconds, 1)...UInt64.max, 1
-            )
+            read.offset = offset ?? 0
+            read.times = max(time.milliseconds, 1)...UInt64.max
+            read.messagesMax = 1
             // Any message of that time will do, and is found sooner.
             if read.tag == nil { read.filter = [] }
         case .last(let count):
-            (read.offset, read.isBackward) = (offset ?? result.offsets[partition], true)
+            read.offset = offset ?? result.offsets[partition]
+            read.isBackward = true
             read.messagesMax =
                 offset == nil ? min(count, StreamLimits.pageMessages) : StreamLimits.pageMessages
         }
@@ -53,7 +56,9 @@ struct StreamSeek {
             guard page.isLast || ownCount >= count else { return nil }
             newest = Array(newest.sorted(by: >).prefix(count))
         }
-        (partitions, offset, ownCount) = (partitions.dropFirst(), nil, 0)
+        partitions = partitions.dropFirst()
+        offset = nil
+        ownCount = 0
         guard partitions.isEmpty else { return nil }
         for one in newest {
             result.offsets[one.partition] = min(result.offsets[one.partition], one.offset)

@@ -21,7 +21,9 @@ struct StreamSegment {
         if count == 0 { firstTime = time }
         count += 1
         self.bytes += UInt64(bytes)
-        (lastTime, wallMin, wallMax) = (time, min(wallMin, wall), max(wallMax, wall))
+        lastTime = time
+        wallMin = min(wallMin, wall)
+        wallMax = max(wallMax, wall)
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -32,7 +34,12 @@ struct StreamSegment {
     }
 
     init(first: UInt64, _ row: inout FieldReader) {
-        (self.first, count, bytes) = (first, row.u32(), row.u64())
-        (firstTime, lastTime, wallMin, wallMax) = (row.u64(), row.u64(), row.u64(), row.u64())
+        self.first = first
+        count = row.u32()
+        bytes = row.u64()
+        firstTime = row.u64()
+        lastTime = row.u64()
+        wallMin = row.u64()
+        wallMax = row.u64()
     }
 }

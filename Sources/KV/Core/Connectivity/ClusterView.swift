@@ -89,7 +89,8 @@ package struct ClusterView: Equatable, Sendable {
         let flags = try reader.readUInt8(bytes)
         isCatchingUp = flags & 1 != 0
         isNeeded = flags & 2 != 0
-        (isDiskHung, isReuniting) = (flags & 4 != 0, flags & 8 != 0)
+        isDiskHung = flags & 4 != 0
+        isReuniting = flags & 8 != 0
         outside = try reader.readNodeList(bytes)
         excluded = try reader.readNodeList(bytes)
         unreachable = try reader.readNodeList(bytes)

@@ -59,7 +59,8 @@ final class Connectivity {
         outage.review(canServe: canServe, isExcluded: isExcluded, at: time, closeAfter: closeAfter)
         recordTimes(quorums)
         var current = makeView(serving)
-        (current.isDiskHung, current.isReuniting) = (quorums.isDiskHung, reunion.isOngoing)
+        current.isDiskHung = quorums.isDiskHung
+        current.isReuniting = reunion.isOngoing
         current.isNeeded = stopDelay.review(
             quorums.need, isStopping: links.own.isStopping, at: time)
         guard current != view else { return nil }

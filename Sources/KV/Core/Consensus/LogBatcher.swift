@@ -126,12 +126,16 @@ struct LogBatcher: ~Copyable {
             // The batches of one sync may be reported in successive turns.
             let time = now.nanoseconds(since: lastDiskProgress)
             if time > (syncTime ?? 0) / 16 { syncTime = time }
-            (lastDiskProgress, hasSyncedInTurn) = (now, false)
+            lastDiskProgress = now
+            hasSyncedInTurn = false
         }
         guard durable != nil || relaxed != nil else { return }
         for batch in [durable, relaxed] {
             guard let batch, batch.finish() > 0 else { continue }
-            if batchesInFlight == 0 { (lastDiskProgressTick, lastDiskProgress) = (tick, now) }
+            if batchesInFlight == 0 {
+                lastDiskProgressTick = tick
+                lastDiskProgress = now
+            }
             batchesInFlight += 1
             logPort.write(batch)
         }

@@ -30,15 +30,20 @@ package struct DiskWatch {
     package mutating func review(sample: Duration?, others: Duration?, at time: Duration) {
         if let sample {
             samples = samples.suffix(Self.samplesMax - 1) + [sample]
-            (syncTime, sampledAt) = (samples.sorted()[(samples.count - 1) / 2], time)
+            syncTime = samples.sorted()[(samples.count - 1) / 2]
+            sampledAt = time
         } else if time >= sampledAt + Self.sampleLifetime {
-            (samples, syncTime) = ([], .zero)
+            samples = []
+            syncTime = .zero
         }
         let limit = others.map { max($0 * Self.factor, Self.slowMin) / (isSlow ? 2 : 1) }
         let looksSlow = limit.map { syncTime >= $0 } ?? false
         let isDue =
             isSlow
             ? time >= confirmedAt + Self.recoveredAfter : sampledAt >= confirmedAt + Self.slowAfter
-        if looksSlow == isSlow || isDue { (isSlow, confirmedAt) = (looksSlow, time) }
+        if looksSlow == isSlow || isDue {
+            isSlow = looksSlow
+            confirmedAt = time
+        }
     }
 }

@@ -57,7 +57,8 @@ package final class MachineHealth {
     /// `synced` is zero on a front node, whose log begins anew at each start.
     func report(for node: NodeID, synced: LogMark) -> HealthReport {
         var report = HealthReport()
-        (report.wallTime, report.certainTime) = (clocks.wallTime, clocks.certainTime)
+        report.wallTime = clocks.wallTime
+        report.certainTime = clocks.certainTime
         report.syncTime = disk.syncTime
         report.ownLog = LogWitness.Sighting(process: process, synced: synced)
         report.peerLog = witness[node]
@@ -84,8 +85,10 @@ package final class MachineHealth {
         disk.review(sample: sample, others: others, at: time)
         quorumSyncTime = (times + [disk.syncTime]).sorted()[(times.count + 1) / 2]
         isDiskLate = max(disk.syncTime, sample ?? .zero, stall) >= Self.lateSyncTime
-        (status.isDiskSlow, status.isDiskHung) = (disk.isSlow, isHung)
-        (status.syncTime, status.peerSyncTime) = (disk.syncTime, others ?? .zero)
+        status.isDiskSlow = disk.isSlow
+        status.isDiskHung = isHung
+        status.syncTime = disk.syncTime
+        status.peerSyncTime = others ?? .zero
         status.clockSkew = clocks.reviewWallClocks(of: running)
     }
 }

@@ -26,7 +26,8 @@ package struct PeerClocks {
     package init(_ clock: NodeClock?) { self.clock = clock }
 
     package mutating func tick(now: Instant, wallTime: WallTime) {
-        (steadyTime, self.wallTime) = (clock?.steadyTime(at: now) ?? wallTime, wallTime)
+        steadyTime = clock?.steadyTime(at: now) ?? wallTime
+        self.wallTime = wallTime
     }
 
     /// Zero before the first tick.

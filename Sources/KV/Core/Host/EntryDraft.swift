@@ -78,7 +78,8 @@ struct EntryDraft: ~Copyable {
             writer.append(tail)
         }
         self.tail = UnsafeRawBufferPointer(start: nil, count: 0)
-        (hasDurableItem, hasOnlyCommands) = (false, true)
+        hasDurableItem = false
+        hasOnlyCommands = true
         window.endWait()
         if bytes.count > RangeLimits.keptBytesMax {
             bytes = ByteWriter(capacity: 0)

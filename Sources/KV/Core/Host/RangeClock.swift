@@ -103,7 +103,8 @@ package struct RangeClock {
     ) {
         // Old entries have shown no more than a lower bound.
         if !isInformed, !hasLed {
-            (lead, slewedAt) = (lead > 0 ? max(lead, -ownLead) : -ownLead, now)
+            lead = lead > 0 ? max(lead, -ownLead) : -ownLead
+            slewedAt = now
         }
         // The only entry that has informed this replica may have been delayed. If that explains the
         // distance to the majority's clocks, follow them: the range's time would otherwise go back.

@@ -243,7 +243,8 @@ package final class RangeHost {
     package func turn(now: Instant, wallTime: WallTime, steadyTime: WallTime? = nil) -> Bool {
         turnNumber += 1
         self.now = now
-        (self.wallTime, self.steadyTime) = (wallTime, steadyTime ?? wallTime)
+        self.wallTime = wallTime
+        self.steadyTime = steadyTime ?? wallTime
         if !delayed.isEmpty { delayed.send(through: turnNumber, sendBuffer) }
         injectSplit()
         if balancer.schedule.nextDue <= now { runBalancer() }

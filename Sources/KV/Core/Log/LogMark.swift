@@ -11,7 +11,10 @@ package struct LogMark: Comparable, Sendable {
     package var segment: UInt64
     package var size: Int
 
-    package init(segment: UInt64, size: Int) { (self.segment, self.size) = (segment, size) }
+    package init(segment: UInt64, size: Int) {
+        self.segment = segment
+        self.size = size
+    }
 
     package static func < (left: LogMark, right: LogMark) -> Bool {
         (left.segment, left.size) < (right.segment, right.size)

@@ -39,7 +39,9 @@ struct LogReader {
         guard recovery.end < mark else { return }
         let size = recovery.end.segment == mark.segment ? recovery.end.size : 0
         report(mark.segment, size, "is missing or truncated: \(mark.size) bytes had been synced")
-        (recovery.lostMark, recovery.cut, isLost) = (mark, nil, true)
+        recovery.lostMark = mark
+        recovery.cut = nil
+        isLost = true
     }
 
     private mutating func report(_ segment: UInt64, _ offset: Int, _ problem: String) {

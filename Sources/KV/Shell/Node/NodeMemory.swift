@@ -31,7 +31,8 @@ package final class NodeMemory: Sendable {
     init(_ directory: DataDirectory, _ states: [AppliedState], _ recovery: LogRecovery) {
         path = directory.path + "/" + Self.name
         let stored = (try? FileBytes.read(path, limit: 1 << 20)).flatMap { try? Self.decode($0) }
-        let (reading, times) = (Clocks.reading, recovery.lastTimes(after: states))
+        let reading = Clocks.reading
+        let times = recovery.lastTimes(after: states)
         // A member of a cluster learns the time from the others.
         let isAlone = states.allSatisfy(\.members.isAlone)
         let estimate = times.map { ClockRecord(estimatedFrom: $0, at: reading.wallTime) }

@@ -53,7 +53,11 @@ package struct SeenSources {
         return true
     }
 
-    package mutating func beginSurvey() { (old, young, wantsSurvey) = (young, [:], false) }
+    package mutating func beginSurvey() {
+        old = young
+        young = [:]
+        wantsSurvey = false
+    }
 
     /// Forgets the outboxes that were last seen before `beginSurvey`, unless they are pending.
     package mutating func endSurvey(_ pending: PendingSources) {

@@ -37,7 +37,9 @@ final class SourceSurvey {
 
     private func beginIfIdle() {
         guard served == nil, waiting.hasSeenSources || !waiting.queues.isEmpty else { return }
-        (served, waiting, pending) = (waiting, Requests(), PendingSources())
+        served = waiting
+        waiting = Requests()
+        pending = PendingSources()
         // Older nodes do not know the query, so only the grace period protects the marks then.
         advance(to: worker.sendBuffer.versions.active >= .budgets ? 0 : nil)
     }
@@ -47,7 +49,8 @@ final class SourceSurvey {
         guard let bucket else {
             return wake(after: worker.options.fanOut.deduplication.gracePeriod)
         }
-        let (key, query) = (InboxKeys.bucketStart(bucket), InboxQuery.pendingSources.encoded)
+        let key = InboxKeys.bucketStart(bucket)
+        let query = InboxQuery.pendingSources.encoded
         if worker.isDraining || !worker.sendQuery(.inbox, key, .sourceSurvey, query) { receive([]) }
     }
 

@@ -25,7 +25,8 @@ struct DelayedTopic {
             seconds <= Self.secondsMax
                 || (seconds - Int64(now.milliseconds / 1_000)).magnitude <= Self.secondsMax
         else { return nil }
-        (topic, self.seconds) = (Array(parts[2]), UInt64(seconds))
+        topic = Array(parts[2])
+        self.seconds = UInt64(seconds)
     }
 
     /// The topic with its two length bytes.

@@ -25,7 +25,8 @@ extension Message {
             properties.userProperties.append(.init(name: name, value: value))
         }
         properties.encoded.withUnsafeBytes {
-            (forwarded, original) = ($0, .none)
+            forwarded = $0
+            original = .none
             body(&self)
         }
     }

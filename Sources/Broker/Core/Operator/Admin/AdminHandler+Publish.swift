@@ -47,7 +47,8 @@ extension AdminHandler {
         guard worker.tenants[tenant].pointee.settings.extendedTopics,
             let delayed = DelayedTopic(source.topic, now: worker.wallTime)
         else { return nil }
-        var (source, command) = (source, DelayCommand?.none)
+        var source = source
+        var command = DelayCommand?.none
         source.topic = delayed.topic
         withMessage(source, tenant) {
             command = delayed.command(for: &$0, of: nil, on: worker.address.node)

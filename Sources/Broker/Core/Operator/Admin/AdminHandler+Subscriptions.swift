@@ -60,7 +60,8 @@ extension AdminHandler {
 
     /// Both commands go through one lane, so the inbox applies them in order.
     func prepare(_ session: SessionPreparation, _ ticket: UInt64) {
-        let (name, key) = (session.name.tenant, InboxKeys.routingKey(session.name.inboxName))
+        let name = session.name.tenant
+        let key = InboxKeys.routingKey(session.name.inboxName)
         guard worker.tenants.admits(name) else { return respond(ticket, .refused(.tenantUnknown)) }
         guard let tenant = worker.tenants.register(name) else {
             return respond(ticket, .refused(.busy))

@@ -100,7 +100,8 @@ package struct EventReporter: ~Copyable {
 
     /// One tenant's counts that are not 0, by the number of their kind or reason.
     func counts(of tenant: TenantSlot) -> (events: [UInt8: UInt64], drops: [UInt8: UInt64]) {
-        var (events, drops) = ([UInt8: UInt64](), [UInt8: UInt64]())
+        var events: [UInt8: UInt64] = [:]
+        var drops: [UInt8: UInt64] = [:]
         for kind in EventKind.allCases where queue.metrics.value(kind, tenant) > 0 {
             events[kind.rawValue] = queue.metrics.value(kind, tenant)
         }

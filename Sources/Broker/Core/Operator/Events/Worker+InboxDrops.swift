@@ -39,9 +39,8 @@ extension Worker {
             report(event, dropped, tenant, dropping: reason)
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
-            let (limits, allowance) = (
-                tenants.queuePolicy(tenant).storedLimits, backlogAllowance(tenant)
-            )
+            let limits = tenants.queuePolicy(tenant).storedLimits
+            let allowance = backlogAllowance(tenant)
             let isBudget =
                 dropped.count <= limits.messagesMax / 2 && allowance.queueBytesMax < limits.bytesMax
             report(event, dropped, tenant, dropping: nil, because: isBudget ? allowance.cause : nil)

@@ -17,7 +17,10 @@ struct PushSenders {
 
     mutating func leaderChanged(to leader: WorkerAddress) {
         let leader = Self.fingerprint(leader)
-        if leader != newest { (previous, newest) = (newest, leader) }
+        if leader != newest {
+            previous = newest
+            newest = leader
+        }
     }
 
     /// Records a push. Returns false if messages of a later leader may have overtaken it.

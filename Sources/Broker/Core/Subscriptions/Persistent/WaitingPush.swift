@@ -10,9 +10,9 @@ struct WaitingPush {
     var record: HeldRecord?
 
     init(_ entry: PushedEntry, _ record: HeldRecord) {
-        (sequence, flags, subscriptionIDs) = (
-            entry.sequence, entry.flags, Array(entry.subscriptionIDs)
-        )
+        sequence = entry.sequence
+        flags = entry.flags
+        subscriptionIDs = Array(entry.subscriptionIDs)
         self.record = record
     }
 

@@ -68,7 +68,8 @@ extension Worker {
         task.ready = ready
         guard let tenant = tenants.register(name) else { return putBack(task) }
         if var command = DelayCommand(outboxEntry: ready.record) {
-            (command.source, task.holdsLane) = (ready.source, true)
+            command.source = ready.source
+            task.holdsLane = true
             return store(command, tenant, .outbox(task))
         }
         if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
@@ -89,7 +90,8 @@ extension Worker {
                     let end = wills.endTime(on: will.node, ready.willCause, host, now: messageTime)
                     task.connectionEndedAt = max(end, message.publishedAt)
                 }
-                (message.publishedAt, message.wallOffset) = (messageTime, clock.wallOffset)
+                message.publishedAt = messageTime
+                message.wallOffset = clock.wallOffset
                 guard admitWill(message, will, of: ready.publisher.clientID) else {
                     finishOutbox(task, .noMatchingSubscribers)
                     return outboxFannedOut(task)
@@ -108,7 +110,8 @@ extension Worker {
         let envelope = MessageEnvelope(stored)
         stored[envelope.recordOffset...].withUnsafeBytes {
             var message = Message(record: $0, tenant: tenant)
-            (message.publishedAt, message.wallOffset) = (messageTime, clock.wallOffset)
+            message.publishedAt = messageTime
+            message.wallOffset = clock.wallOffset
             let verdict = envelope.verdict(
                 on: .publish(
                     topic: message.topicText, qos: message.qos.rawValue, retain: message.retain),

@@ -40,7 +40,8 @@ struct GroupMemberTable {
     }
 
     func all(in sessions: borrowing LocalSessionTable) -> [SessionHandle] {
-        var (found, next) = ([SessionHandle](), 0)
+        var found: [SessionHandle] = []
+        var next = 0
         while let cell = members.first(from: next) {
             if let session = sessions.session(at: cell) { found.append(session) }
             next = cell + 1

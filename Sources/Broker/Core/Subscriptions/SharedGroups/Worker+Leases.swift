@@ -307,7 +307,8 @@ extension Worker {
     func flushAcknowledgements(of membership: GroupMembership) {
         let entries = membership.acknowledgements
         guard !entries.isEmpty else { return }
-        (membership.acknowledgements, membership.finished) = ([], FinishedEntries())
+        membership.acknowledgements = []
+        membership.finished = FinishedEntries()
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [

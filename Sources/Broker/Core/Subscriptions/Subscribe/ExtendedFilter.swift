@@ -27,7 +27,8 @@ enum ExtendedFilter {
         let held = session.pointee.cold?.share?.memberships.map(\.filter) ?? []
         let current = translate(filter, tenant, options) ?? filter
         guard !held.contains(current), filter.starts(with: "$queue/".utf8) else { return current }
-        let (share, rest) = (Array("$share/".utf8), Array(filter.dropFirst("$queue/".utf8.count)))
+        let share = Array("$share/".utf8)
+        let rest = Array(filter.dropFirst("$queue/".utf8.count))
         return held.first { $0 == share + filter }
             ?? held.first { $0 == share + rest || SharedName($0)?.group.name == rest } ?? current
     }

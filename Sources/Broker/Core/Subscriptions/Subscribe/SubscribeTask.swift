@@ -13,7 +13,9 @@ final class SubscribeTask {
         let refusal: String?
 
         init(isReplay: Bool = false, replay: ReplayRequest? = nil, refusal: String? = nil) {
-            (self.isReplay, self.replay, self.refusal) = (isReplay, replay, refusal)
+            self.isReplay = isReplay
+            self.replay = replay
+            self.refusal = refusal
         }
     }
 

@@ -64,7 +64,8 @@ extension Worker {
         _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
         _ settings: TenantSettings, _ session: SessionHandle
     ) -> SubscribeTask.Entry {
-        let (filter, options) = (bytes.array(entry.filter), options(of: entry, bytes, session))
+        let filter = bytes.array(entry.filter)
+        let options = options(of: entry, bytes, session)
         func check(_ filter: RawSpan) -> ReasonCode {
             authorize(filter, options.maximumQoS, packet, settings, session)
         }

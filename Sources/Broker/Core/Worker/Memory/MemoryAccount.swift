@@ -54,7 +54,9 @@ struct MemoryAccount: ~Copyable {
         guard lines[index].otherBytes - lines[index].otherPublished > turnBytesMax else {
             return (false, false)
         }
-        (lines[index].verdict.isFull, hasFullTenant, isDue) = (true, true, true)
+        lines[index].verdict.isFull = true
+        hasFullTenant = true
+        isDue = true
         return (true, !exchange(&lines[index].isBurst, with: true))
     }
 
@@ -96,7 +98,9 @@ struct MemoryAccount: ~Copyable {
     mutating func publish(
         _ tenants: borrowing TenantRegistry, _ load: NodeLoad, _ limits: NodeLimits, isReview: Bool
     ) -> Bool {
-        (unpublished, isDue, hasFullTenant) = (0, false, false)
+        unpublished = 0
+        isDue = false
+        hasFullTenant = false
         var hasCause = false
         defer { turnBytesMax = load.shares(limits).turnBytesMax }
         for tenant in active {

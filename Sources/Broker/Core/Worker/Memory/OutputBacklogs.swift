@@ -55,7 +55,8 @@ struct OutputBacklogs {
         entry.unsent = before + packets.count + shared
         entry.charged = min(charged, before) + packets.count + room + 1
         if entry.sampledBytes > entry.unsent, entry.sampledBytes > 1 << 24 {
-            (entry.sampledBytes, entry.sampledQoS0) = (0, 0)
+            entry.sampledBytes = 0
+            entry.sampledQoS0 = 0
         }
         var offset = 0
         for _ in 0..<Self.sampledPerWrite where offset < packets.count {
@@ -91,7 +92,9 @@ struct OutputBacklogs {
     ) {
         guard let at = position(of: session) else { return (0, .zero) }
         let since = unsent < entries[at].unsent ? now : entries[at].idleSince ?? now
-        (entries[at].isStalled, entries[at].unsent, entries[at].idleSince) = (true, unsent, since)
+        entries[at].isStalled = true
+        entries[at].unsent = unsent
+        entries[at].idleSince = since
         return (held - exchange(&entries[at].charged, with: held), now - since)
     }
 

@@ -92,7 +92,8 @@ struct TenantRegistry: ~Copyable {
     /// All slots. If not all can have a label, connected tenants come first, and then the newest.
     var slotsForMetrics: [Int32] {
         guard count > NodeRequestLimits.tenantsInMetrics else { return Array(0..<Int32(count)) }
-        var (present, departed): ([Int32], [Int32]) = ([], [])
+        var present: [Int32] = []
+        var departed: [Int32] = []
         for index in 0..<Int32(count) {
             let isPresent =
                 index == 0 || cache[TenantSlot(index)].pointee.account.used(.totalConnections) > 0
