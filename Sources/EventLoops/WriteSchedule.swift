@@ -7,6 +7,7 @@ struct WriteSchedule: ~Copyable {
     /// A block of this size that more connections share is a broadcast.
     static var broadcastBytesMin: Int { 64 << 10 }
     static var broadcastReferences: Int { 256 }
+    /// The connections that send a broadcast in one turn, which bounds the length of the turn.
     static var broadcastsPerTurn: Int { 64 }
     /// The bytes that a connection may send in its turn.
     static var broadcastWriteMax: Int { 64 << 10 }

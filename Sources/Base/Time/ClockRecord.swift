@@ -71,11 +71,15 @@ package struct ClockRecord: Equatable, Sendable {
         return max(0, min(current.wallTime.lead(over: reading.wallTime), uptime, Self.unprovenMax))
     }
 
+    /// Milliseconds. A smaller drift waits for the next regular save, so jitter causes no writes.
+    private static var driftMax: UInt64 { 1_000 }
+
     /// Whether `newer` says something that does not follow from this record.
     package func isSuperseded(by newer: ClockRecord) -> Bool {
         let drift = newer.time.lead(over: time) - downtime(until: newer.reading)
-        return newer.reading.now >= reading.now + Self.saveInterval || drift.magnitude > 1_000
-            || newer.reading.boot != 0 && uncounted(until: newer.reading).magnitude > 1_000
+        return newer.reading.now >= reading.now + Self.saveInterval
+            || drift.magnitude > Self.driftMax
+            || newer.reading.boot != 0 && uncounted(until: newer.reading).magnitude > Self.driftMax
     }
 
     package func encode(into writer: inout ByteWriter) {

@@ -80,12 +80,16 @@ package final class NodeClock: Sendable {
         }
     }
 
+    /// Milliseconds. The peers' times include network delay, so a smaller difference does not show
+    /// that this node's clock is wrong.
+    private static var wallErrorMax: UInt64 { 5_000 }
+
     /// This node's wall time, or the median of all nodes if that is more than five seconds away.
     package func plausible(_ wallTime: WallTime, at now: Instant) -> WallTime {
         guard let leads = plausibleWallLeads else { return wallTime }
         let own = wallTime.lead(over: steadyTime(at: now))
         let correction = min(max(own, leads.lowerBound), leads.upperBound) - own
-        return correction.magnitude > 5_000
+        return correction.magnitude > Self.wallErrorMax
             ? wallTime.shifted(byMilliseconds: correction) : wallTime
     }
 }

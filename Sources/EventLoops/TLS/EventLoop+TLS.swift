@@ -139,12 +139,17 @@ extension EventLoop {
         return true
     }
 
+    /// Each block costs a record and a write, so blocks do not shrink below this size.
+    private static var sealedBlockMin: Int { 4_096 }
+    /// This fraction of a block is left for the headers and tags of its records.
+    private static var sealedOverheadDivisor: Int { 32 }
+
     /// The plaintext that fills one pooled block when it is encrypted. The more connections share
     /// the segment's bytes, the smaller the block.
     private static func sealedMax(of segment: OutputSegment) -> Int {
         let share = sealedSharedBytes / SharedBlock(address: segment.shared).references
-        let block = BlockPool.capacity(holding: min(max(share, 4_096), sealedBlockMax))
-        return block - block / 32
+        let block = BlockPool.capacity(holding: min(max(share, sealedBlockMin), sealedBlockMax))
+        return block - block / sealedOverheadDivisor
     }
 
     /// Encrypts one block's worth of bytes at a time. A large payload is a single segment, and the

@@ -60,11 +60,22 @@ package struct TLSLimits: Sendable {
 
     package init() {}
 
+    /// Handshakes get this fraction of the memory, because their peers are not yet authenticated.
+    private static var handshakeMemoryDivisor: Int { 8 }
+    /// The memory that is budgeted for one unfinished handshake.
+    private static var handshakeBytes: Int { 64 << 10 }
+    /// Even on a small node, a few slow peers must not take all places.
+    private static var derivedHandshakesMin: Int { 256 }
+    /// Even on a large node, one loop has to do the work of all its handshakes.
+    private static var derivedHandshakesMax: Int { 16_384 }
+
     /// Sets the limits on handshakes from those of the listeners. The listeners whose limit is 0
     /// divide an eighth of the loop's share of `memory`, at 64 KiB for a handshake.
     package mutating func limitHandshakes(listeners: [Int], memory: Int, loops: Int) {
         let shares = max(listeners.count { $0 == 0 }, 1) * loops
-        listenerHandshakesMax = min(max(memory / 8 / (64 << 10) / shares, 256), 16_384)
+        let affordable = memory / Self.handshakeMemoryDivisor / Self.handshakeBytes / shares
+        listenerHandshakesMax = min(
+            max(affordable, Self.derivedHandshakesMin), Self.derivedHandshakesMax)
         handshakesMax = listeners.map { $0 == 0 ? listenerHandshakesMax : $0 }.reduce(0, +)
     }
 }

@@ -260,6 +260,9 @@ package final class DataDirectory: Sendable {
     /// copy of its descriptor.
     private static let ownLockAttempts = 100
 
+    /// With `ownLockAttempts`, a lock that really is in use is reported after two seconds.
+    private static var ownLockPause: Duration { .milliseconds(20) }
+
     private static func takeLock(_ path: String, process: Int32) throws(StoreError) -> OpenFile {
         do throws(FileError) {
             let file = try OpenFile(path + "/lock", for: .locking)
@@ -271,7 +274,7 @@ package final class DataDirectory: Sendable {
                 guard holder == "\(process)", attempts > 0 else {
                     throw FileError(path: path, problem: "is in use by process \(holder)")
                 }
-                BlockingPool.pause(.milliseconds(20))
+                BlockingPool.pause(ownLockPause)
             }
             try file.truncate(to: 0)
             try file.write(Array("\(process)\n".utf8), at: 0)

@@ -46,6 +46,7 @@ package struct MosquittoDatabase {
         package fileprivate(set) var inbound: [Delivery] = []
     }
 
+    /// The whole file is read into memory, so its size is limited.
     package static let bytesMax = 8 << 30
     package static let magic: [UInt8] = [0, 0xB5, 0] + "mosquitto db".utf8
     /// The states of a delivery: never sent, and awaiting PUBCOMP.

@@ -155,6 +155,10 @@ package final class Gossip {
 
     // MARK: Events forwarded by the loop's handler
 
+    /// How often a node that awaits metadata asks a seed. An exchange costs too much for every
+    /// tick.
+    private static var metadataRequestInterval: Duration { .seconds(1) }
+
     /// Handles a timer of the loop.
     package func fired(_ token: UInt64) -> Bool {
         guard token == Self.timerToken else { return false }
@@ -171,7 +175,7 @@ package final class Gossip {
             end(connection, afterFlush: false)
         }
         if loop.now >= nextRequest {
-            nextRequest = loop.now + .seconds(1)
+            nextRequest = loop.now + Self.metadataRequestInterval
             if options.awaitsMetadata() { machine.exchangeWithSeed() }
         }
         machine.tick(loop.now)

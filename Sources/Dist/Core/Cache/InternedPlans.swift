@@ -9,6 +9,7 @@ import Base
 struct InternedPlans: ~Copyable {
     private static var slotCount: Int { 256 }
     private static var planBytesMax: Int { 1 << 10 }
+    /// Bounds the memory of group lists that only this table may still hold.
     private static var groupBytesMax: Int { 4 << 20 }
 
     private let hasher: TableHash

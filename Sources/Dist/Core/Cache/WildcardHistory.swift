@@ -24,6 +24,7 @@ package struct WildcardHistory {
         var forgottenThrough: UInt64 = 0
     }
 
+    /// Checking a topic costs one lookup for each shape, which this bounds.
     private static var shapesMax: Int { 32 }
 
     private let hasher: TableHash
@@ -42,7 +43,10 @@ package struct WildcardHistory {
         self.filtersMax = filtersMax
     }
 
-    var byteCount: Int { (recent.capacity + older.capacity) * 22 }
+    /// A key and a value take 16 bytes, and a dictionary fills three quarters of its buckets.
+    private static var bytesPerFilter: Int { 22 }
+
+    var byteCount: Int { (recent.capacity + older.capacity) * Self.bytesPerFilter }
 
     /// Records a change. The numbers must increase.
     package mutating func record(_ filter: UnsafeRawBufferPointer, tenant: UInt32, number: UInt64) {

@@ -51,10 +51,16 @@ final class CompactSession {
 
     // MARK: Input
 
+    /// The largest length that a record header may state. This is the limit of TLS 1.2.
+    private static var declaredBytesMax: Int { RecordSuite.plaintextBytesMax + 2_048 }
+
+    /// The limit of TLS 1.3 on an encrypted record. The supported TLS 1.2 ciphers stay below it.
+    private static var ciphertextBytesMax: Int { RecordSuite.plaintextBytesMax + 256 }
+
     /// Decrypts the first record of `bytes` in place, and removes it from them.
     func read(_ bytes: inout UnsafeMutableRawBufferPointer, _ space: Workspace) -> Input {
         if bytes.count >= RecordSuite.headerBytes,
-            Int(bytes[3]) << 8 | Int(bytes[4]) > (1 << 14) + 2_048
+            Int(bytes[3]) << 8 | Int(bytes[4]) > Self.declaredBytesMax
         {
             return fail(TLS1_AD_RECORD_OVERFLOW, "packet length too long", space)
         }
@@ -69,7 +75,7 @@ final class CompactSession {
             return fail(SSL3_AD_BAD_RECORD_MAC, "decryption failed or bad record mac", space)
         }
         guard opened.content.count <= contentBytesMax,
-            count - RecordSuite.headerBytes <= 16_384 + 256
+            count - RecordSuite.headerBytes <= Self.ciphertextBytesMax
         else { return fail(TLS1_AD_RECORD_OVERFLOW, "data length too long", space) }
         let type = Int32(opened.type)
         emptyRecords =

@@ -21,6 +21,8 @@ package struct RecordSuite {
 
     static var headerBytes: Int { 5 }
     static var tagBytes: Int { 16 }
+    /// The most content that TLS allows in one record.
+    static var plaintextBytesMax: Int { 16_384 }
 
     let cipher: Cipher
     let isTLS13: Bool

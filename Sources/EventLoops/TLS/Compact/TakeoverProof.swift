@@ -78,7 +78,8 @@ package final class TakeoverProof {
             return CompactSession(
                 suite, reading: exchange(&client, with: TrafficKeys()),
                 writing: exchange(&server, with: TrafficKeys()),
-                contentBytesMax: (1...4).contains(fragmentCode) ? 256 << Int(fragmentCode) : 16_384,
+                contentBytesMax: (1...4).contains(fragmentCode)
+                    ? 256 << Int(fragmentCode) : RecordSuite.plaintextBytesMax,
                 certificates)
         }
         return nil

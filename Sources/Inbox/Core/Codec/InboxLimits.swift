@@ -67,6 +67,12 @@ package enum InboxLimits {
     /// for the command again.
     package static let marksPerSweep = 4_096
     package static let sweepRetryMilliseconds: UInt64 = 600_000
+
+    /// Decoders clamp durations and times to these many milliseconds. Both are far beyond any real
+    /// value, and their sum cannot overflow.
+    static var durationMax: UInt64 { 1 << 50 }
+    static var timeMax: UInt64 { 1 << 60 }
+
     /// Before `ClusterVersion.budgets`, the most marks of a queue.
     package static let sourceMarksMax = 8192
     /// How long an outbox message may still be resent. This is several times `retryMilliseconds`,

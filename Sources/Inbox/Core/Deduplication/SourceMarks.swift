@@ -21,6 +21,7 @@ struct SourceMark: Equatable {
 /// A backend has a mark for each device of its fleet, so the marks are kept in pages. No page is
 /// empty. `InboxMachine+Marks` bounds their number.
 struct SourceMarks {
+    /// A page is split at this size, which bounds the marks that an insert moves.
     private static var pageMax: Int { 256 }
 
     private var pages: [[SourceMark]] = []

@@ -57,8 +57,8 @@ package struct DelayCommand: Equatable, Sendable {
     init(_ fields: inout FieldReader) {
         tenant = fields.bytes16()
         topicHash = fields.u32()
-        dueAt = min(fields.u64(), 1 << 60)
-        delayMilliseconds = min(fields.u64(), 1 << 50)
+        dueAt = min(fields.u64(), InboxLimits.timeMax)
+        delayMilliseconds = min(fields.u64(), InboxLimits.durationMax)
         envelope = fields.bytes32()
         if fields.remaining > 0 { source = OutboxSource(&fields) }
     }

@@ -31,6 +31,7 @@ package struct DelayedID: Comparable, Sendable {
 /// are part of the storage format, from `ClusterVersion.budgets` on.
 package enum DelayedShards {
     package static let count = 16
+    /// The messages of one shard. It bounds the index, which is in memory.
     package static let messagesMax = 1 << 20
     /// Due messages enter a shard's outbox only while it has fewer entries.
     static let outboxMax = 64

@@ -14,6 +14,7 @@ final class DelayedIndex {
         var cost: Int { Int(byteCount) + InboxLimits.sharedEntryBytes }
     }
 
+    /// A chunk is split at this size, which bounds the entries that an insert moves.
     private static var chunkMax: Int { 256 }
 
     private var chunks: [[Entry]] = []

@@ -2,6 +2,7 @@ import Base
 
 /// The replicated state of a declared group, besides its queue. Owned by the group's record.
 final class DeclaredGroup {
+    /// Bounds the group's row, however often its strategy changes. The oldest barrier is dropped.
     private static var barriersMax: Int { 64 }
 
     private(set) var declaration = GroupDeclaration(revision: 0)

@@ -48,7 +48,7 @@ package struct GroupDeclaration: Equatable, Sendable {
 
     init(_ fields: inout FieldReader) {
         revision = fields.u64()
-        ageMilliseconds = min(fields.u64(), 1 << 50)
+        ageMilliseconds = min(fields.u64(), InboxLimits.durationMax)
         queueBytes = fields.u64()
         strategy = GroupStrategy(code: fields.u8())
         keepsWithoutMembers = fields.flag()

@@ -34,6 +34,11 @@ extension InboxMachine {
         if due != .max { sessions.schedule(index, due: due) }
     }
 
+    /// Makes a full step of a stream's deletions count as much as a full step of a queue's.
+    private static var streamRowWeight: Int {
+        Int(InboxLimits.discardedRowsPerStep / StreamLimits.deletedRowsPerStep)
+    }
+
     /// Processes one batch of due records. All replicas select the same batch: a record counts only
     /// if its timer matches its exact deadline, and records are ordered by deadline and
     /// incarnation.
@@ -49,8 +54,8 @@ extension InboxMachine {
             if due(first.session) == first.due {
                 // A full step of row deletions counts as a quarter of the batch.
                 let rows =
-                    deleteDiscardedRows(first.session, output) + 4
-                    * reviewStream(first.session, output)
+                    deleteDiscardedRows(first.session, output)
+                    + Self.streamRowWeight * reviewStream(first.session, output)
                 processDue(first.session, position, output)
                 done +=
                     1 + rows * InboxLimits.dueSessionsPerApply / 4

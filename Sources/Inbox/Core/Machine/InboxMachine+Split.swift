@@ -39,6 +39,9 @@ extension InboxMachine {
         return middleKey(stride: stride) ?? (stride > 1 ? middleKey(stride: 1) : nil)
     }
 
+    /// Queues are weighed in messages and streams in bytes. This many bytes weigh as one message.
+    private static var streamBytesPerMessage: Int { 256 }
+
     /// Weighs one occupied bucket in every `stride`, by its records and queued messages.
     private func middleKey(stride: Int) -> [UInt8]? {
         var weights: [(bucket: Int, weight: Int)] = []
@@ -48,7 +51,9 @@ extension InboxMachine {
             var weight = 0
             sessions.forEach(inBucket: bucket) {
                 weight += 1 + Int(sessions[$0].pointee.queue?.messages ?? 0)
-                weight += Int(sessions[$0].pointee.extras?.stream?.bytes ?? 0) >> 8
+                weight +=
+                    Int(sessions[$0].pointee.extras?.stream?.bytes ?? 0)
+                    / Self.streamBytesPerMessage
                 weight += sessions[$0].pointee.extras?.delayed?.count ?? 0
             }
             weights.append((bucket, weight))

@@ -8,6 +8,7 @@ import Base
 package struct LeaseRuns {
     /// The members of a smaller group get several messages of each log entry anyway.
     private static var membersMin: Int { 16 }
+    /// Bounds the messages that one run gives to a member that then stalls.
     private static var runMax: Int { 32 }
 
     private var second: UInt64 = 0
@@ -30,9 +31,15 @@ package struct LeaseRuns {
 
     package mutating func recordFinished() { finished += 1 }
 
+    /// An average member finishes this many runs in a second, which bounds how long a message waits
+    /// behind the others of its run.
+    private static var runsPerSecond: Int { 8 }
+
     package mutating func recordLease(isSameMember: Bool, members: Int) {
         if !isSameMember || left == 0 {
-            left = members < Self.membersMin ? 0 : min(finishedBefore / 8 / members, Self.runMax)
+            left =
+                members < Self.membersMin
+                ? 0 : min(finishedBefore / Self.runsPerSecond / members, Self.runMax)
         }
         left = max(left - 1, 0)
     }

@@ -21,12 +21,14 @@ extension InboxMachine {
         }
     }
 
+    /// The other half is left to queues, so that readers of history cannot stall deliveries.
+    private static var streamReadBytesMax: Int { InboxLimits.openReadBytesMax / 2 }
+
     func readStream(_ query: StreamRead, _ ticket: QueryTicket, _ output: MachineOutput) {
         guard let (index, log) = findStream(query.partition) else {
             return output.respond(ticket) { $0.append(status: .noSession) }
         }
-        // The other half is left to queues.
-        guard hasRoomForRead, readBytes < InboxLimits.openReadBytesMax / 2 else {
+        guard hasRoomForRead, readBytes < Self.streamReadBytesMax else {
             return output.respond(ticket) { $0.append(status: .crowded) }
         }
         advance(
@@ -49,6 +51,9 @@ extension InboxMachine {
         advance(scan, of: index, output)
     }
 
+    /// What a read reserves for each row, because the size of a row is unknown until it is read.
+    private static var expectedRowBytes: Int { 4 << 10 }
+
     private func advance(_ scan: StreamScan, of index: Int32, _ output: MachineOutput) {
         let keys: [[UInt8]]
         switch scan.nextStep() {
@@ -66,7 +71,8 @@ extension InboxMachine {
         }
         guard !keys.isEmpty else { return completeScan(scan, of: index, [], output) }
         _ = read(
-            index, keys, byteCount: min(scan.query.bytesMax, keys.count << 12), .stream(scan),
+            index, keys, byteCount: min(scan.query.bytesMax, keys.count * Self.expectedRowBytes),
+            .stream(scan),
             output)
     }
 

@@ -28,7 +28,7 @@ package struct DefineStreamCommand: Equatable, Sendable {
     init(_ fields: inout FieldReader) {
         partition = SessionName(&fields)
         generation = fields.u64()
-        ageMilliseconds = min(fields.u64(), 1 << 50)
+        ageMilliseconds = min(fields.u64(), InboxLimits.durationMax)
         bytes = fields.u64()
         filters = fields.list16 { $0.bytes16() }
     }
@@ -150,6 +150,10 @@ package struct FeedResult: Equatable, Sendable {
     package let lastSequence: UInt64
 
     package static func decode(_ bytes: [UInt8]) -> FeedResult? {
-        InboxResult.decode(bytes) { FeedResult(cursor: StreamCursor(&$0), lastSequence: $0.u64()) }
+        InboxResult.decode(bytes) {
+            FeedResult(
+                cursor: StreamCursor(&$0),
+                lastSequence: $0.u64())
+        }
     }
 }

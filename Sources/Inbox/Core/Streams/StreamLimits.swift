@@ -8,6 +8,7 @@ package enum StreamLimits {
     static let slots = 32
     /// What a message takes besides its record: its time, the end of its key and its index entry.
     static let rowBytes = 24
+    /// Trimmed rows are deleted in steps, so that one log entry cannot stall its range.
     static let deletedRowsPerStep: UInt64 = 1_024
     /// How long a deleted partition refuses a late command that would create it again.
     static let tombstoneMilliseconds: UInt64 = 86_400_000

@@ -39,7 +39,7 @@ final class StreamLog {
 
     /// The offset of the next message. After a recovery, it is above all that may have been lost.
     func end(inTerm term: UInt64) -> UInt64 {
-        max(open.end, (term / RecoveryLimits.termLeap) << 48)
+        max(open.end, StreamOffset.first(afterRecoveries: term / RecoveryLimits.termLeap))
     }
 
     func define(_ command: DefineStreamCommand, at time: UInt64) {

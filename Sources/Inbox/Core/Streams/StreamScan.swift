@@ -16,6 +16,7 @@ final class StreamScan {
         case readMessages([UInt64])
     }
 
+    /// A page searches about this many segments at most, so a query for an absent key ends soon.
     private static var segmentsMax: Int { 256 }
 
     let query: StreamRead
@@ -68,12 +69,21 @@ final class StreamScan {
         span = start..<end
     }
 
-    /// A filter may reject most messages, so a small page still examines some.
+    /// A filter may reject most messages, so a small page still examines this many.
+    private static var rowsMin: Int { 32 }
+
     private var rowsMax: Int {
-        query.times.lowerBound > 0 ? StreamLimits.pageMessages : max(query.messagesMax, 32)
+        query.times.lowerBound > 0
+            ? StreamLimits.pageMessages : max(query.messagesMax, Self.rowsMin)
     }
 
     private var hasRoom: Bool { chosen.count < rowsMax && bytesLeft > 0 }
+
+    /// Each read takes this many times the index rows of the one before. A frequent key then costs
+    /// one row, and a rare key few reads.
+    private static var slotsGrowth: Int { 4 }
+    /// Bounds the index rows that are read in vain when the page fills early.
+    private static var slotsAtOnceMax: Int { segmentsMax / 4 }
 
     func nextStep() -> Step {
         isReadingSlots = false
@@ -90,12 +100,15 @@ final class StreamScan {
                 $0 != openMatches?.first
             }
             isReadingSlots = true
-            slotsAtOnce = min(slotsAtOnce * 4, Self.segmentsMax / 4)
+            slotsAtOnce = min(slotsAtOnce * Self.slotsGrowth, Self.slotsAtOnceMax)
             return .readSlots(segments: firsts, slot: UInt8(Int(tag) % StreamLimits.slots))
         }
         if segments.isEmpty { pass(query.isBackward ? span.lowerBound : span.upperBound) }
         return .readMessages(chosen)
     }
+
+    /// An entry of an index row is `tag u32 | position u16`.
+    private static var slotEntryBytes: Int { 6 }
 
     func receive(slots: [[UInt8]]) {
         for slot in slots {
@@ -104,7 +117,7 @@ final class StreamScan {
             slot.withUnsafeBytes {
                 var row = FieldReader($0)
                 _ = row.u8()
-                while row.remaining >= 6 {
+                while row.remaining >= Self.slotEntryBytes {
                     let tag = row.u32()
                     let offset = segment.first + UInt64(row.u16())
                     if tag == query.tag, span.contains(offset) { offsets.append(offset) }

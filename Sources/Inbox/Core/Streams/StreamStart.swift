@@ -33,6 +33,10 @@ package enum StreamStart: Equatable, Sendable {
         }
     }
 
+    /// The milliseconds by which the clock of a node's messages may be behind. Only a position that
+    /// is older than the stream by more belongs to a deleted stream.
+    private static var clockLagMax: UInt64 { 200 }
+
     private static func positions(in text: String, _ createdAt: WallTime) -> StreamStart? {
         var offsets: [Int: UInt64] = [:]
         for position in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -42,8 +46,7 @@ package enum StreamStart: Equatable, Sendable {
             guard numbers.count == parts.count, (2...3).contains(numbers.count),
                 offsets.updateValue(UInt64(numbers[1]), forKey: numbers[0]) == nil
             else { return nil }
-            // The clock of a node's messages may be a little behind.
-            if numbers.count == 3, UInt64(numbers[2]) + 200 < createdAt.milliseconds {
+            if numbers.count == 3, UInt64(numbers[2]) + clockLagMax < createdAt.milliseconds {
                 return .afterDeleted
             }
         }

@@ -120,12 +120,15 @@ struct LogBatcher: ~Copyable {
         }
     }
 
+    /// The batches of one sync may be reported in successive turns. An interval below this fraction
+    /// of the last sync time is taken for such a report, and not for a fast sync.
+    private static var sameSyncDivisor: UInt64 { 16 }
+
     /// Passes this turn's batches to the log, the durable one first.
     mutating func submit(tick: Int, now: Instant) {
         if hasSyncedInTurn {
-            // The batches of one sync may be reported in successive turns.
             let time = now.nanoseconds(since: lastDiskProgress)
-            if time > (syncTime ?? 0) / 16 { syncTime = time }
+            if time > (syncTime ?? 0) / Self.sameSyncDivisor { syncTime = time }
             lastDiskProgress = now
             hasSyncedInTurn = false
         }

@@ -14,10 +14,17 @@ extension ConsensusMachine {
         if turn % MachineHealth.reportStride == 0 { peers.nodes.forEach(sendHealth) }
     }
 
+    /// The most syncs in a row that an election waits for.
+    private static var syncsPerElection: Int { 4 }
+    /// Keeps one extreme sync time from postponing elections without bound.
+    private static var skippedTicksMax: Int { 16 }
+
     /// A group without a leader gets one in this many ticks. An election takes up to four syncs,
     /// and must not time out before them.
     var electionStride: Int {
-        1 + min(Int(health.quorumSyncTime * 4 / (options.tick * options.electionTicks)), 16)
+        let electionTime = health.quorumSyncTime * Self.syncsPerElection
+        let timeout = options.tick * options.electionTicks
+        return 1 + min(Int(electionTime / timeout), Self.skippedTicksMax)
     }
 
     /// Call it when a link opens too. A peer that has forgotten then learns so before it can vote.

@@ -10,10 +10,13 @@ package struct DiskWatch {
     /// others'. It recovers below half of either.
     private static let slowMin = Duration.milliseconds(100)
     private static let factor = 4
+    /// A short stall must not move ranges. Recovery takes longer, so that they do not move back and
+    /// forth.
     private static let slowAfter = Duration.seconds(3)
     private static let recoveredAfter = Duration.seconds(10)
     /// Without a write for this long, nothing is known about the disk.
     private static let sampleLifetime = Duration.seconds(60)
+    /// The median of five samples ignores two outliers.
     private static let samplesMax = 5
 
     package private(set) var isSlow = false

@@ -15,6 +15,8 @@ package struct PeerClocks {
 
     /// Differences up to this many milliseconds are attributed to network delay.
     private static let tolerance: UInt64 = 2_000
+    /// Milliseconds. A peer's wall time counts once two reports this far apart agree within as
+    /// much. Reports that were delayed and then arrived together do not.
     private static let sampleSpan: Int64 = 500
 
     private let clock: NodeClock?

@@ -83,6 +83,12 @@ package struct SpaceReclaimer {
             diskBytesMin: 2 * sample.bytes + freedBytesMin)
     }
 
+    /// A compaction rewrites all live data. It pays once a range has trimmed this fraction of its
+    /// size.
+    private static var trimmedDivisor: UInt64 { 3 }
+    /// It also pays once a range has lost this fraction of its peak size.
+    private static var shrunkDivisor: UInt64 { 4 }
+
     /// Returns whether a checkpoint is needed. Call `takeRequests` if none is being written.
     package mutating func review(_ samples: [Sample], now: Instant) -> Bool {
         nextReview = .distantFuture
@@ -91,10 +97,12 @@ package struct SpaceReclaimer {
         for sample in samples {
             var record = old[sample.range] ?? Record(sample)
             let bytes = Self.bytes(in: record, sample, samples)
-            if sample.trimmedBytes >= record.trimmedBytes + max(freedBytesMin, bytes / 3) {
+            if sample.trimmedBytes >= record.trimmedBytes
+                + max(freedBytesMin, bytes / Self.trimmedDivisor)
+            {
                 record.isDue = true
                 noteChange(at: now)
-            } else if bytes + max(freedBytesMin, record.peak / 4) <= record.peak {
+            } else if bytes + max(freedBytesMin, record.peak / Self.shrunkDivisor) <= record.peak {
                 let isSettled = record.reviews > 0 && bytes >= record.last && !sample.isBusy
                 record.reviews += 1
                 record.isDue = isSettled || record.reviews >= Self.reviewsMax

@@ -130,6 +130,9 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         return values
     }
 
+    /// Looking up a key costs about as much as this many steps of an iterator.
+    private static var stepsPerSeek: UInt64 { 6 }
+
     /// Whether the keys are ascending and differ only in their last eight bytes, as the keys of one
     /// queue do, and are close enough that stepping over the rows between them pays.
     package static func areSequential(_ keys: [[UInt8]]) -> Bool {
@@ -137,7 +140,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
             first.count == last.count, first.count > 8, first.dropLast(8) == last.dropLast(8)
         else { return false }
         func number(_ key: [UInt8]) -> UInt64 { key.suffix(8).reduce(0) { $0 << 8 | UInt64($1) } }
-        return number(last) &- number(first) < 6 * UInt64(keys.count)
+        return number(last) &- number(first) < stepsPerSeek * UInt64(keys.count)
             && zip(keys, keys.dropFirst()).allSatisfy { KeyOrder.compare($0, $1) < 0 }
     }
 

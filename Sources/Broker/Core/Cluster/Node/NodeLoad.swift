@@ -180,11 +180,20 @@ package final class NodeLoad: Sendable {
 
     var queuedBytes: Int { signed(.queuedBytes) }
 
+    /// By default streams get this fraction of the disk, which leaves most to queues and the log.
+    private static var streamDiskDivisor: Int { 10 }
+    /// Without a disk they get this fraction of the memory, which they share with connections.
+    private static var streamMemoryDivisor: Int { 8 }
+    /// Keeps streams usable on a disk that is small, or whose size is unknown.
+    private static var streamBytesMin: Int { 1 << 30 }
+
     /// The bytes that the definitions of all streams may reserve.
     func streamBudget(_ limits: NodeLimits) -> Int {
         let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
         if limits.streamBytesMax > 0 { return limits.streamBytesMax }
-        return disk > 0 || limits.memory == 0 ? max(disk / 10, 1 << 30) : limits.memory / 8
+        return disk > 0 || limits.memory == 0
+            ? max(disk / Self.streamDiskDivisor, Self.streamBytesMin)
+            : limits.memory / Self.streamMemoryDivisor
     }
 
     package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
@@ -246,7 +255,11 @@ package final class NodeLoad: Sendable {
     }
 
     /// Under pressure, this many measurements take longer than the return of freed memory.
-    func recordCause() { cells.publish(Cell.sparedMeasurements.rawValue, 30) }
+    private static var measurementsAfterCause: UInt64 { 30 }
+
+    func recordCause() {
+        cells.publish(Cell.sparedMeasurements.rawValue, Self.measurementsAfterCause)
+    }
 
     private func signed(_ cell: Cell) -> Int {
         max(Int(truncatingIfNeeded: cells.load(cell.rawValue)), 0)

@@ -148,6 +148,10 @@ struct OverloadController: ~Copyable {
             at: now + WorkerLimits.overloadInterval, token: 0, kind: TimerKind.overload.rawValue)
     }
 
+    /// A reason code does not say which quota was exceeded. For this long after a tenant was over
+    /// its budget, refusals are attributed to that.
+    private static var overBudgetLifetime: Duration { .seconds(1) }
+
     /// The cause of a publish that failed with `code` after it had passed the checks of its
     /// connection.
     func publishFailureCause(
@@ -157,7 +161,9 @@ struct OverloadController: ~Copyable {
             return DropReason.storeError.cause
         }
         guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
-        if let last = tenantOverBudget, last.tenant == tenant, now - last.at < .seconds(1) {
+        if let last = tenantOverBudget, last.tenant == tenant,
+            now - last.at < Self.overBudgetLifetime
+        {
             return allowance.cause
         }
         return EventCause(

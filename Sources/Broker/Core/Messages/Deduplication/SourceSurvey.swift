@@ -54,10 +54,13 @@ final class SourceSurvey {
         if worker.isDraining || !worker.sendQuery(.inbox, key, .sourceSurvey, query) { receive([]) }
     }
 
+    /// The pause after a failed query. A survey only frees space, so it can wait for an election.
+    private static var retryDelay: Duration { .seconds(1) }
+
     /// `response` is empty if the query has failed.
     func receive(_ response: [UInt8]) {
         guard let (sources, endBucket) = PendingSources.decode(response: response) else {
-            return wake(after: .seconds(1))
+            return wake(after: Self.retryDelay)
         }
         pending.formUnion(sources)
         advance(to: endBucket == 0 ? nil : endBucket)

@@ -22,7 +22,9 @@ extension AdminSubscription {
         if subscriptionID != 0, !settings.subscriptionIdentifierEnabled {
             return .failure(.subscriptionIDsNotSupported)
         }
-        guard subscriptionID <= 268_435_455 else { return .failure(.propertyInvalid) }
+        guard subscriptionID <= VariableByteInteger.maximum else {
+            return .failure(.propertyInvalid)
+        }
         let qos = min(
             options.maximumQoS,
             QoS(rawValue: UInt8(clamping: settings.maximumQoS)) ?? .exactlyOnce)

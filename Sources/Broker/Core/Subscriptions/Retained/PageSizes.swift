@@ -24,18 +24,25 @@ struct PageSizes {
         last(key, now: now) ?? (tenant.index < tenants.count ? tenants[Int(tenant.index)] : 0)
     }
 
+    /// How long a guess or a small size counts. The filter's messages may grow, and an outdated
+    /// small size would admit too many large reads.
+    private static var predictionLifetime: Duration { Self.predictionLifetime }
+
     /// Returns the share of `WorkerLimits.replayQueriesMax` for a page that is being requested.
     mutating func begin(_ key: UInt64, _ tenant: TenantSlot, now: Instant) -> Int {
         let bytes = expected(key, tenant, now: now)
         if last(key, now: now) == nil {
-            filters[Self.slot(key)] = (key, WorkerLimits.retainedPageBytes, now + .seconds(1))
+            filters[Self.slot(key)] = (
+                key, WorkerLimits.retainedPageBytes, now + Self.predictionLifetime
+            )
         }
         return 1 + bytes * WorkerLimits.replayQueriesMax / WorkerLimits.storageReadBytesMax
     }
 
     mutating func record(_ bytes: Int, _ key: UInt64, _ tenant: TenantSlot, now: Instant) {
         filters[Self.slot(key)] = (
-            key, bytes, bytes < StorageReads.bytesMin ? now + .seconds(1) : .distantFuture
+            key, bytes,
+            bytes < StorageReads.bytesMin ? now + Self.predictionLifetime : .distantFuture
         )
         while tenants.count <= tenant.index { tenants.append(0) }
         tenants[Int(tenant.index)] = max(bytes, tenants[Int(tenant.index)] / 2)

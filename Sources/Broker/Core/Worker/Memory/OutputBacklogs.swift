@@ -28,6 +28,8 @@ struct OutputBacklogs {
 
     /// Output below this size is part of a connection's fixed cost.
     static var bytesMin: Int { 4 << 10 }
+    /// Only this many packets of a write are decoded, so a large batch costs no more than a small
+    /// one.
     private static var sampledPerWrite: Int { 4 }
 
     private var entries: [Entry] = []
@@ -42,6 +44,9 @@ struct OutputBacklogs {
         return index < positions.count && positions[index] > 0 ? Int(positions[index]) - 1 : nil
     }
 
+    /// A larger sample starts again, so that it describes recent packets.
+    private static var sampleBytesMax: Int { 16 << 20 }
+
     /// Records that `packets` follow `before` unsent bytes, in a block with `room` left. Returns
     /// the change of the charge.
     mutating func wrote(
@@ -54,7 +59,7 @@ struct OutputBacklogs {
         if before < entry.unsent { entry.idleSince = nil }
         entry.unsent = before + packets.count + shared
         entry.charged = min(charged, before) + packets.count + room + 1
-        if entry.sampledBytes > entry.unsent, entry.sampledBytes > 1 << 24 {
+        if entry.sampledBytes > entry.unsent, entry.sampledBytes > Self.sampleBytesMax {
             entry.sampledBytes = 0
             entry.sampledQoS0 = 0
         }

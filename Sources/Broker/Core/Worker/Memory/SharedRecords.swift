@@ -6,7 +6,9 @@ import KV
 /// Owned by one worker. It holds a reference to at most `countMax` records, and `purge` drops those
 /// that nobody else holds.
 struct SharedRecords: ~Copyable {
+    /// Bounds the table that `purge` scans. Further records are not shared.
     private static var countMax: Int { 8_192 }
+    /// A purge follows this many new bytes, so that unused records do not pile up.
     private static var unpurgedBytesMax: Int { 4 << 20 }
     /// A record's head has its tenant, topic and time, so a sample tells records apart.
     private static var sampleBytes: Int { 512 }

@@ -17,10 +17,15 @@ extension Worker {
         output.memory.armTimer(&timers, now: now)
     }
 
+    /// How long stalled clients may be shed after a read has waited for memory. It spans many
+    /// reviews, because another worker may hold that memory.
+    private static var sheddingPeriod: Duration { .seconds(1) }
+
     /// Stops the output of a full tenant's slow readers, and resumes those that have caught up.
     func reviewMemory() {
         if storageReads.lacksMemory { nodeLoad.readsWaitedAt = now }
-        var shedsLeft = now < nodeLoad.readsWaitedAt + .seconds(1) ? WorkerLimits.shedPerCheck : 0
+        var shedsLeft =
+            now < nodeLoad.readsWaitedAt + Self.sheddingPeriod ? WorkerLimits.shedPerCheck : 0
         for _ in 0..<min(output.backlogs.count, WorkerLimits.backlogsPerReview)
         where output.backlogs.count > 0 {
             let (session, stall) = output.reviewNextBacklog(now: now)
