@@ -69,7 +69,9 @@ struct SourceMarks {
         guard let (page, index) = position(of: key) else { return }
         pages[page].remove(at: index)
         count -= 1
-        if pages[page].isEmpty { pages.remove(at: page) }
+        guard pages[page].isEmpty else { return }
+        pages.remove(at: page)
+        invariant(pages.isEmpty == isEmpty, "\(pages.count) pages hold \(count) marks")
     }
 
     /// Where the mark is or belongs; nil if there is no page.

@@ -47,6 +47,9 @@ final class DelayedIndex {
         if chunks[at].isEmpty { chunks.remove(at: at) }
         count -= 1
         cost -= entry.cost
+        invariant(
+            chunks.isEmpty ? count == 0 && cost == 0 : count > 0 && cost >= 0,
+            "\(chunks.count) chunks hold \(count) delayed messages that cost \(cost) bytes")
         return entry
     }
 

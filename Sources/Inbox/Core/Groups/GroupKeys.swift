@@ -42,7 +42,11 @@ struct GroupKeys {
     /// The caller must examine all entries again.
     mutating func membersChanged() {
         slots = [:]
-        for index in holdings.values.indices { holdings.values[index].firstWaiting = .max }
+        for index in holdings.values.indices {
+            // No release would remove such a holding, so its key could never move.
+            invariant(holdings.values[index].count > 0, "a key is held without a lease")
+            holdings.values[index].firstWaiting = .max
+        }
     }
 
     /// Whether the entry may be leased to this member now. If not, it waits for its key to move.

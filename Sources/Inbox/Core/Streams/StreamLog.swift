@@ -101,6 +101,7 @@ final class StreamLog {
                 || bytes - oldest.bytes >= bytesMax
         {
             trimmed.append(sealed.removeFirst())
+            invariant(oldest.bytes <= bytes, "a segment has \(oldest.bytes) of \(bytes) bytes")
             bytes -= oldest.bytes
             first = max(first, sealed.first?.first ?? open.first)
             trimmedWall = max(trimmedWall, oldest.wallMax)
@@ -118,6 +119,7 @@ final class StreamLog {
     func takeTrimmed(atMost count: UInt64) -> (offsets: Range<UInt64>, finished: StreamSegment?)? {
         guard let oldest = trimmed.first else { return nil }
         let start = max(deletedTo, oldest.first)
+        invariant(start <= oldest.end, "deletion is at \(start), past a segment to \(oldest.end)")
         deletedTo = min(start + count, oldest.end)
         return (start..<deletedTo, deletedTo == oldest.end ? trimmed.removeFirst() : nil)
     }

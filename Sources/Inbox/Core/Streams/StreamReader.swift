@@ -90,6 +90,7 @@ package struct StreamReader {
         let open = partitions.filter { !isAtEnd(of: $0) }
         guard let partition = seek?.partition ?? open.first(where: { $0 > current }) ?? open.first
         else { return nil }
+        invariant(partition < cursor.offsets.count, "the cursor lacks partition \(partition)")
         current = partition
         var read = StreamRead(name(of: partition), offset: cursor.offsets[partition])
         read.filter = filter
