@@ -269,7 +269,7 @@ package final class Worker {
         routing.confirmPatches(sendBuffer)
         if seenSources.wantsSurvey { survey.addSeenSources() }
         if routing.hasNewTopics { queryNewTopics() }
-        if client.streams.nextDeadline <= now { reviewStreams() }
+        if client.unlogged.nextDeadline <= now { reviewUnlogged() }
         if !departures.isEmpty { advanceDepartures() }
         client.flush(sendBuffer, now: now)
         acknowledging.endTurn()

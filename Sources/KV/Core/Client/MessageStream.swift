@@ -12,7 +12,7 @@ import Base
 ///     ^                     |                                                     |
 ///     +------refused--------+------------- the last marker has returned ----------+
 /// ```
-/// New messages are held unless the stream is open. Owned by a `StreamTable`, which bounds them.
+/// New messages are held unless the stream is open. Owned by `UnloggedMessages`, which bounds them.
 package final class MessageStream {
     enum State { case closed, opening, open, closing }
 

@@ -62,7 +62,7 @@ extension RangeClient {
     package func learn(_ descriptors: [RangeDescriptor]) -> Bool {
         guard map.insert(descriptors) else { return false }
         mapChanges &+= 1
-        streams.mapChanged()
+        unlogged.mapChanged()
         // The map has changed only within the bounds of these descriptors.
         for changed in descriptors {
             let store = changed.id.store

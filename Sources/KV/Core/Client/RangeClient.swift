@@ -52,7 +52,7 @@ package final class RangeClient {
     /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
     var queries = QueryTable()
-    package var streams = StreamTable()
+    package var unlogged = UnloggedMessages()
     /// The number of ordered messages sent so far.
     private var ordered: UInt64 = 0
     /// Empty batches kept for reuse.
@@ -295,7 +295,7 @@ package final class RangeClient {
     }
 
     /// When `tick` should next be called. May be too early, but is never too late.
-    package var nextDeadline: Instant { min(min(queries.retryAt, wakeAt), streams.nextDeadline) }
+    package var nextDeadline: Instant { min(min(queries.retryAt, wakeAt), unlogged.nextDeadline) }
 
     /// Retries requests without a response and fails those that have timed out.
     package func tick(now: Instant, completions: CompletionList) {

@@ -31,7 +31,7 @@ extension Worker {
         for block in sendBuffer.blocks where block.address.node == node {
             block.hasDeliveries = false
         }
-        client.streams.forget(node, now: now)
+        client.unlogged.forget(node, now: now)
         admin.peerLost(node)
         groupOrder.forgetMembers(of: node)
         for one in lost {

@@ -56,7 +56,7 @@ extension Worker {
         while true {
             if departures.needsRound { beginRound() }
             guard let tracker = departures.roundTracker,
-                trackers[tracker].pointee.remaining == 1 && !client.streams.isConfirming
+                trackers[tracker].pointee.remaining == 1 && !client.unlogged.isConfirming
                     || departures.nextDeadline <= now
             else { return }
             fanOutLegDone(tracker)
@@ -69,7 +69,7 @@ extension Worker {
         var progress = FanOutProgress(origin: .none, waits: true)
         let timeout = isDraining ? WorkerLimits.drainRoundTimeout : WorkerLimits.roundTimeout
         departures.beginRound(track(&progress), until: now + timeout)
-        client.streams.requestConfirmation(sendBuffer)
+        client.unlogged.requestConfirmation(sendBuffer)
         let nobody = UnsafeBufferPointer<UInt64>(start: nil, count: 0)
         for block in sendBuffer.blocks where block.hasDeliveries {
             if !cluster.isLost(block.address.node) {

@@ -130,7 +130,7 @@ extension Worker {
         }
         let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
             if let stream {
-                return client.streams.send(
+                return client.unlogged.send(
                     batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer, now: now)
             }
             return client.send(.inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer) {
@@ -147,8 +147,8 @@ extension Worker {
     }
 
     /// Sends held QoS 0 messages to their new leaders, and counts those that had to be dropped.
-    func reviewStreams() {
-        for bytes in client.reviewStreams(sendBuffer, now: now) {
+    func reviewUnlogged() {
+        for bytes in client.reviewUnlogged(sendBuffer, now: now) {
             guard case .insert(let command)? = InboxCommand.decode(bytes) else { continue }
             for one in command.messages where one.record.withRawSpan({ Message.isRecord($0) }) {
                 one.record.withUnsafeBytes { record in

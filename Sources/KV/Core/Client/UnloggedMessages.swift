@@ -5,7 +5,7 @@ import Base
 ///
 /// Owned by a `RangeClient`. The streams do not overlap. Held messages are bounded by
 /// `RangeLimits.heldMessageBytesMax` and `heldMessageTimeMax`.
-package struct StreamTable {
+package struct UnloggedMessages {
     /// In key order. Inbox ranges begin at a bucket, so their prefixes differ.
     private var streams: [MessageStream] = []
     private var lastAttempt: UInt32 = 0
@@ -13,7 +13,7 @@ package struct StreamTable {
     private var tenantBytes: [Int32: Int] = [:]
     /// The messages that the next review reports as dropped.
     private var dropped: [[UInt8]] = []
-    /// When `RangeClient.reviewStreams` must next be called.
+    /// When `RangeClient.reviewUnlogged` must next be called.
     package private(set) var nextDeadline = Instant.distantFuture
 
     func find(_ key: RawSpan) -> MessageStream? {
