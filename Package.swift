@@ -113,8 +113,15 @@ var targets: [Target] = [
         ]),
     module("Sinks", ["Base", "MQTT", "Policy"]),
     module(
+        "Queues",
+        [
+            "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "Sinks",
+            "NodeServices", "CLinux",
+        ]),
+    module(
         "SinkRuntime",
         [
+            "Queues",
             "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup", "Sinks",
             "NodeServices", "CLinux",
         ]),
@@ -165,8 +172,8 @@ var targets: [Target] = [
     .target(
         name: "Simulation",
         dependencies: [
-            "Base", "MQTT", "KV", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
-            "Broker", "NodeRuntime", "SinkRuntime", "RangeSimulation",
+            "Base", "MQTT", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
+            "Broker", "NodeRuntime", "Queues", "SinkRuntime", "RangeSimulation",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(
@@ -174,7 +181,7 @@ var targets: [Target] = [
         [
             "Base", "MQTT", "WebSocket", "EventLoops", "KV", "Dist", "Inbox",
             "Retain", "Policy", "NodeAPI", "NodeSetup", "Sinks", "Broker", "NodeServices",
-            "NodeRuntime", "SinkRuntime", "Simulation", "TestKit",
+            "NodeRuntime", "Queues", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
     tests("SinksTests", ["Base", "Policy", "Sinks"]),
     tests("TestKitTests", ["TestKit"]),
@@ -240,7 +247,8 @@ if !coreOnly {
             name: "Admin",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
-                "Backups", "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
+                "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
+                "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -252,7 +260,8 @@ if !coreOnly {
             "AdminTests",
             [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Sinks",
-                "NodeServices", "NodeRuntime", "SinkRuntime", "JSONCoding", "Admin", "TestKit",
+                "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "JSONCoding", "Admin",
+                "TestKit",
             ]),
         .target(
             name: "Integrations",
@@ -276,7 +285,8 @@ if !coreOnly {
         .target(
             name: "Migration",
             dependencies: [
-                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
+                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "Queues",
+                "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ], path: "Sources/Migration",
             swiftSettings: sourceSettings + [.unsafeFlags(["-Onone"])]),
@@ -284,7 +294,8 @@ if !coreOnly {
             "ApusKit",
             [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
-                "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
+                "Broker", "NodeServices", "NodeRuntime", "Queues", "SinkRuntime",
+                "ConfigurationFiles",
             ]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
         .target(
@@ -297,7 +308,8 @@ if !coreOnly {
             name: "Ctl",
             dependencies: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
-                "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+                "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
+                "CommandLines",
                 "Connectors", "Migration",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
@@ -307,7 +319,8 @@ if !coreOnly {
             name: "apus",
             dependencies: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
-                "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
+                "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "Integrations",
+                "ConfigurationFiles",
                 "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,

@@ -54,7 +54,7 @@ extension Problem {
         case .unsubscribeConnection(let name, let filter):
             "subscription '\(filter.text)' of " + subject(name.session)
         case .data(let request): request.subject
-        case .diagnostic, .backup, .connector, .versions, .finalize, .rebalance: nil
+        case .diagnostic, .backup, .connector, .versions, .finalize, .rebalance, .repair: nil
         case .nodeDrain(let node, _), .nodeLeave(let node), .nodeRemove(let node, _):
             "node \(node.rawValue)"
         case .publish, .retainedList, .storedSessions, .connectedSessions, .snapshot, .health,

@@ -1,6 +1,6 @@
 import Base
 import EventLoops
-import SinkRuntime
+import Queues
 import Sinks
 
 /// Calls a `CustomConnector` from the thread of a partition, and waits for its task.

@@ -3,7 +3,7 @@ import JSONCoding
 import Migration
 import NodeSetup
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// The valid sinks and sources of a file: one in YAML or JSON, those of an export, or the bridges

@@ -1,6 +1,7 @@
 import Connectors
 import NodeRuntime
 import NodeSetup
+import Queues
 import SinkRuntime
 import Sinks
 

@@ -38,6 +38,7 @@ enum CallRules {
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
+        "Sources/Queues/Shell/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/NodeRuntime/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.

@@ -45,8 +45,15 @@ enum Layers {
                 "Retain", "Policy", "NodeAPI", "NodeSetup", "Backups", "Broker", "NodeServices",
             ]),
         Row(
-            module: "SinkRuntime", layer: 10,
+            module: "Queues", layer: 10,
             imports: [
+                "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "Sinks",
+                "NodeServices", "CLinux",
+            ]),
+        Row(
+            module: "SinkRuntime", layer: 11,
+            imports: [
+                "Queues",
                 "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup",
                 "Sinks", "NodeServices", "CLinux",
             ]),
@@ -58,42 +65,46 @@ enum Layers {
             imports: ["Base", "Policy", "NodeSetup", "CYAML"]),
         Row(module: "JSONCoding", layer: 10, imports: ["Base"]),
         Row(
-            module: "Admin", layer: 11,
+            module: "Admin", layer: 12,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
-                "Sinks", "NodeServices", "SinkRuntime", "JSONCoding", "CResources",
+                "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "CResources",
             ]),
         Row(
-            module: "Connectors", layer: 11,
+            module: "Connectors", layer: 12,
             imports: [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
                 "CKafka", "CLinux", "CPostgres",
             ]),
         Row(
-            module: "ApusKit", layer: 11,
+            module: "ApusKit", layer: 12,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Sinks",
-                "Broker", "NodeServices", "NodeRuntime", "SinkRuntime", "ConfigurationFiles",
+                "Broker", "NodeServices", "NodeRuntime", "Queues", "SinkRuntime",
+                "ConfigurationFiles",
             ]),
         Row(
-            module: "Migration", layer: 11,
+            module: "Migration", layer: 12,
             imports: [
-                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
+                "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "Queues",
+                "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ]),
-        Row(module: "CommandLines", layer: 12, imports: ["Base"]),
+        Row(module: "CommandLines", layer: 13, imports: ["Base"]),
         Row(
-            module: "Ctl", layer: 13,
+            module: "Ctl", layer: 14,
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
-                "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding", "CommandLines",
+                "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
+                "CommandLines",
                 "Connectors", "Migration",
             ]),
         Row(
-            module: "apus", layer: 14,
+            module: "apus", layer: 15,
             imports: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
-                "NodeServices", "NodeRuntime", "SinkRuntime", "Integrations", "ConfigurationFiles",
+                "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "Integrations",
+                "ConfigurationFiles",
                 "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
             ]),
     ]

@@ -3,7 +3,7 @@ import Base
 import Inbox
 import MQTT
 import Policy
-import SinkRuntime
+import Queues
 
 /// Turns the contents of a mosquitto.db into Apus's data, and counts what it leaves out.
 struct MosquittoImport {

@@ -1,7 +1,7 @@
 import Backups
 import Base
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// Reads a whole mosquitto installation, and holds what Apus needs in its place. It writes nothing.

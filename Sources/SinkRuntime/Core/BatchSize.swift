@@ -10,6 +10,11 @@ import Sinks
 ///
 /// Owned by a `SinkMachine`. Invariant: `limit` is from 1 to the definition's `batch.messages`.
 struct BatchSize {
+    /// A doubled batch takes twice as long, and must still end well before the timeout.
+    private static let timeoutMargin = 3
+    /// Each timeout wastes many seconds, so the size falls faster than after a refusal.
+    private static let timeoutDivisor = 4
+
     private let most: Int
     private(set) var limit: Int
     /// One of this many oldest messages has made a batch fail.
@@ -17,7 +22,10 @@ struct BatchSize {
     private(set) var failuresInRow = 0
     private var timeout: Duration?
 
-    init(most: Int) { (self.most, limit) = (most, most) }
+    init(most: Int) {
+        self.most = most
+        limit = most
+    }
 
     mutating func recordDone(_ count: Int) {
         suspects = max(suspects - count, 0)
@@ -26,7 +34,7 @@ struct BatchSize {
 
     mutating func recordSuccess(of count: Int, after time: Duration) {
         guard suspects == 0 else { return }
-        if let timeout, time * 3 > timeout || 2 * count < limit { return }
+        if let timeout, time * Self.timeoutMargin > timeout || 2 * count < limit { return }
         limit = min(limit * 2, most)
         if limit == most { timeout = nil }
     }
@@ -37,12 +45,15 @@ struct BatchSize {
     {
         failuresInRow += 1
         if failure.suspect == .size {
-            (limit, suspects, timeout) = (max(count / 4, 1), 0, max(time, timeout ?? .zero))
+            limit = max(count / Self.timeoutDivisor, 1)
+            suspects = 0
+            timeout = max(time, timeout ?? .zero)
         } else if failure.kind == .message
             || failure.retryAfter == nil && (failuresInRow > 1 || suspects > 0)
         {
             let isSearch = failure.kind == .message || failure.suspect == .content
-            (limit, suspects) = (max(count / 2, 1), isSearch ? count : 0)
+            limit = max(count / 2, 1)
+            suspects = isSearch ? count : 0
         }
         return limit < count
     }

@@ -1,4 +1,5 @@
 import Policy
+import Queues
 import Sinks
 
 /// One revision of a sink or source, ready to run.
@@ -10,7 +11,7 @@ struct ConnectorAssignment: Sendable {
     let pairedSinks: [LoopGuard]
 
     init(_ stored: Versioned<StoredConnector>, in configuration: StoredConfiguration)
-        throws(SinkError)
+        throws(QueueError)
     {
         let definition = try ConnectorDefinition(stored.record)
         var paired: [LoopGuard] = []

@@ -2,6 +2,7 @@ import Base
 import Inbox
 import NodeAPI
 import Policy
+import Queues
 import Sinks
 
 /// A message that could not be delivered. It is stored without its expiry, and with its reason as
@@ -19,7 +20,8 @@ package struct DeadLetter: Sendable {
     package let payloadBytes: Int
 
     init(_ stored: SinkMessage, payloadBytes: Int? = nil) {
-        (message, self.payloadBytes) = (stored, payloadBytes ?? stored.payload.count)
+        message = stored
+        self.payloadBytes = payloadBytes ?? stored.payload.count
         let numbers = Array("\(stored.time.milliseconds) \(self.payloadBytes)".utf8)
         let start = Array(stored.payload.prefix(InboxLimits.previewPayloadBytes))
         id = String(
@@ -60,7 +62,7 @@ extension SinkMessage {
     func asInboundLetter(of record: StoredConnector, within limits: QueueLimits) -> SinkMessage {
         var letter = self
         letter.clientID = record.inboundPublisher
-        let room = min(Int(clamping: limits.bytesMax) / 4, SinkLimits.deadLetterBytes / 2)
+        let room = min(Int(clamping: limits.bytesMax) / 4, ManagementLimits.deadLetterBytes / 2)
         guard byteCount > max(room, SinkLimits.inboundLetterBytes) else { return letter }
         letter.payload = Array(payload.prefix(SinkLimits.inboundLetterBytes))
         letter.properties = []

@@ -22,18 +22,26 @@ package struct LoopGuard: Equatable, Sendable {
         self.allowsReplies = allowsReplies
     }
 
+    /// A slash and 32 bits of the hash, so that a reply is rarely taken for its request.
+    private static let suffixBytes = 9
+
     private static func suffix(_ message: SinkMessage) -> [UInt8] {
         let start = message.topic.lastIndex(of: slash).map { $0 + 1 } ?? 0
         let level = message.topic[start...].withUnsafeBytes { BucketHash.hash($0) }
         let hash = BucketHash.hash(message.payload) &* 31 &+ level
-        return [UInt8](unsafeUninitializedCapacity: 9) { text, count in
-            (text[0], count) = (slash, 9)
-            for digit in 1..<9 { text[digit] = UInt8(ascii: "a") + UInt8(hash >> (4 * digit) & 15) }
+        return [UInt8](unsafeUninitializedCapacity: suffixBytes) { text, count in
+            text[0] = slash
+            count = suffixBytes
+            for digit in 1..<suffixBytes {
+                text[digit] = UInt8(ascii: "a") + UInt8(hash >> (4 * digit) & 15)
+            }
         }
     }
 
     package func isLooping(_ message: SinkMessage) -> Bool {
-        var (entries, hops, hasPassed) = (0, 0, false)
+        var entries = 0
+        var hops = 0
+        var hasPassed = false
         var suffix: [UInt8] = []
         message.forEachUserProperty { name, value in
             guard name.elementsEqual(Self.name) else { return }

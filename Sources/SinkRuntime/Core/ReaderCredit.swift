@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import KV
+import Queues
 import Sinks
 
 /// Identifies a queue entry that a reader holds.

@@ -1,7 +1,5 @@
 /// The fixed limits and intervals of sinks and sources.
 package enum SinkLimits {
-    /// The partitions of all sinks and sources together. Each has a thread on its owner.
-    package static let partitionsMax = 1_024
     /// The bytes of messages that the partitions on one node read ahead. They get equal shares.
     static let nodeCreditBytes = 256 << 20
     /// A partition reads this many batches ahead, and at least the following amounts.
@@ -13,14 +11,8 @@ package enum SinkLimits {
     static let searchBytes = 32 << 20
     /// The memory of a small waiting message. It turns `searchBytes` into a number of messages.
     static let searchBytesPerMessage = 512
-    /// The default size of a sink that drops its oldest messages, and that of the dead letters.
-    static let droppingQueueBytes = 1 << 30
-    static let deadLetterBytes = 64 << 20
     /// A letter from another system is shortened to this size if it exceeds a quarter of all room.
     static let inboundLetterBytes = 64 << 10
-    /// The messages and bytes of one insert, and those that a source has in flight.
-    static let writeMessages = 512
-    static let writeBytes = 1 << 20
     /// The retained messages that are read at once.
     static let retainedPage = 64
     /// A message that has passed this many sinks is in a loop.
@@ -48,9 +40,4 @@ package enum SinkLimits {
     static let unconfirmedOwnerTime = Duration.seconds(10)
     /// After this long without entries, a reader checks whether the leader has lost its credit.
     static let silenceTime = Duration.milliseconds(500)
-    /// The timeout of a request to a range, and that of an operator's whole request.
-    static let requestTime = Duration.seconds(3)
-    static let operationTime = Duration.seconds(10)
-    /// The longest wait between two checks for cancellation.
-    static let waitSlice = Duration.milliseconds(100)
 }

@@ -1,4 +1,5 @@
 import Base
+import Queues
 import Sinks
 
 /// Decides what one partition sends and when: batches, retries, and the search for a message that
@@ -61,12 +62,12 @@ package struct SinkMachine {
     /// The machine of a source.
     init(seed: UInt64) {
         refusals = RefusalRun(blockAfter: 0)
-        bytesMax = SinkLimits.writeBytes
+        bytesMax = ManagementLimits.writeBytes
         delay = .zero
         condition = nil
         loopGuard = nil
         hasProgressMark = false
-        size = BatchSize(most: SinkLimits.writeMessages)
+        size = BatchSize(most: ManagementLimits.writeMessages)
         backoff = Backoff(seed: seed)
     }
 
@@ -123,7 +124,7 @@ package struct SinkMachine {
         if letters.isEmpty, refusals.probes != nil { return probe(now: now, isFull: isFull) }
         guard now >= backoff.retryAt else { return .wait(until: backoff.retryAt) }
         guard letters.isEmpty else {
-            return .deadLetter(letters.prefix(SinkLimits.writeMessages).map(\.letter))
+            return .deadLetter(letters.prefix(ManagementLimits.writeMessages).map(\.letter))
         }
         let due = waiting[note: 0].addedAt + delay
         guard now >= due || isFull || waiting.count >= size.limit || waitingBytes >= bytesMax else {

@@ -2,6 +2,7 @@ import Base
 import EventLoops
 import Inbox
 import NodeAPI
+import Queues
 import Sinks
 
 /// Acts on the connection of a bridge: it publishes the local state topic, and asks for the
@@ -28,7 +29,8 @@ struct BridgeWatch {
         if let number = response, let result = channel?.take(number) {
             response = nil
             if case .refused = result {
-                (published, retryAt) = (nil, EventLoop.clock + SinkLimits.reviewInterval)
+                published = nil
+                retryAt = EventLoop.clock + SinkLimits.reviewInterval
             }
         }
         if response == nil, EventLoop.clock >= retryAt {
@@ -45,19 +47,21 @@ struct BridgeWatch {
     private mutating func publish(_ isConnected: Bool, to topic: [UInt8]?) {
         guard let topic, published != isConnected, let channel else { return }
         // After a takeover the new owner reports the state, so this one must stay silent.
-        guard let queue = try? SinkQueue(run.queue.name, channel).summary(),
+        guard let queue = try? ManagedQueue(run.queue.name, channel).summary(),
             queue.ownerEpoch == run.epoch || !queue.isStored
         else {
-            return retryAt = EventLoop.clock + SinkLimits.reviewInterval
+            retryAt = EventLoop.clock + SinkLimits.reviewInterval
+            return
         }
         var message = AdminMessage(topic: topic)
-        (message.payload, message.publisher) = (
-            Array((isConnected ? "1" : "0").utf8), run.record.publisher
-        )
-        (message.qos, message.retain) = (.atLeastOnce, true)
+        message.payload = Array((isConnected ? "1" : "0").utf8)
+        message.publisher = run.record.publisher
+        message.qos = .atLeastOnce
+        message.retain = true
         var publish = AdminPublish(tenant: run.record.tenant, message: message)
         publish.isSystem = true
         channel.beginBatch()
-        (published, response) = (isConnected, channel.send(.publish(publish)))
+        published = isConnected
+        response = channel.send(.publish(publish))
     }
 }

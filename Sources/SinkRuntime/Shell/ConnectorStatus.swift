@@ -2,6 +2,7 @@ import Base
 import Inbox
 import NodeAPI
 import Policy
+import Queues
 
 /// The state of a sink or source in the whole cluster, from the ranges and owners of its queues.
 package struct ConnectorStatus: Sendable {
@@ -25,7 +26,7 @@ package struct ConnectorStatus: Sendable {
     static func read(
         _ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel
     )
-        throws(SinkError) -> [ConnectorStatus]
+        throws(QueueError) -> [ConnectorStatus]
     {
         let nodes = try channel.nodes()
         let names = stored.flatMap(\.record.queues)

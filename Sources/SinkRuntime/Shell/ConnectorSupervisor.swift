@@ -2,6 +2,7 @@ import Base
 import EventLoops
 import Inbox
 import Policy
+import Queues
 
 /// Looks after one sink or source on this node, from its creation until its queues are gone.
 ///
@@ -21,7 +22,7 @@ final class ConnectorSupervisor {
 
     /// `wakeup` must be signalled when the records change or the node stops.
     init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: Wakeup)
-        throws(SinkError)
+        throws(QueueError)
     {
         let channel = try NodeChannel(environment.gateway)
         (self.record, self.environment) = (record, environment)
@@ -52,7 +53,7 @@ final class ConnectorSupervisor {
     }
 
     /// Returns nil if the record is deleted.
-    private func currentAssignment() throws(SinkError) -> ConnectorAssignment? {
+    private func currentAssignment() throws(QueueError) -> ConnectorAssignment? {
         var configuration = channel.configuration.snapshot
         if let parsed, parsed.revision == configuration.revision(of: .connector) {
             return parsed.assignment
@@ -71,7 +72,7 @@ final class ConnectorSupervisor {
     }
 
     /// Returns the time until the next review.
-    private func review(_ assignment: ConnectorAssignment) throws(SinkError) -> Duration {
+    private func review(_ assignment: ConnectorAssignment) throws(QueueError) -> Duration {
         // Front nodes come and go, and each change of owner may repeat a batch.
         let live = try channel.nodes().filter { $0.state != .down && $0.role.storesData }
         let serving = live.filter { $0.state == .up && !$0.isDrained }
@@ -90,7 +91,7 @@ final class ConnectorSupervisor {
     }
 
     /// Returns whether there was anything to do.
-    private func replayRetained(_ assignment: ConnectorAssignment) throws(SinkError) -> Bool {
+    private func replayRetained(_ assignment: ConnectorAssignment) throws(QueueError) -> Bool {
         guard let run = partitions[0].run else { return false }
         let lost = run.lostSession.withLock { $0.take() }
         guard assignment.record.awaitsRetained || lost != nil || replay != nil else { return false }
@@ -130,16 +131,17 @@ final class ConnectorSupervisor {
                 partition.collect(detaching: true)
             }
             guard partitions.contains(where: { $0.run != nil }) else { return }
-            wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.waitSlice)
+            wakeup.wait(after: seen, until: EventLoop.clock + ManagementLimits.waitSlice)
         }
     }
 
     /// Also runs after the API has removed the queues, because this node may have created one
     /// again before it learned of the deletion.
-    private func remove() throws(SinkError) {
+    private func remove() throws(QueueError) {
         stopPartitions(within: .zero)
-        try SinkQueue.remove(record.queues + [record.deadLetterQueue], channel)
-        guard let tombstone = find(in: channel.configuration.snapshot) else { return }
-        _ = try channel.change([.delete(record.key, if: .revision(tombstone.revision))])
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        guard channel.complete(Reconciler(cleaningUpAfter: record), until: deadline) != nil else {
+            throw QueueError(.refused(.unknown))
+        }
     }
 }

@@ -2,6 +2,7 @@ import Base
 import EventLoops
 import Inbox
 import Policy
+import Queues
 import Sinks
 
 /// Takes dead letters out of their queue, for one request of an operator.
@@ -12,34 +13,34 @@ struct LetterReplay {
     private typealias Entry = (message: SinkMessage, receipt: QueueReceipt)
 
     private let assignment: ConnectorAssignment
-    private let queue: SinkQueue
+    private let queue: ManagedQueue
     private let deadline: Instant
 
-    init(_ record: StoredConnector, _ channel: NodeChannel, deadline: Instant) throws(SinkError) {
+    init(_ record: StoredConnector, _ channel: NodeChannel, deadline: Instant) throws(QueueError) {
         let configuration = try channel.currentConfiguration()
         guard let stored = configuration.connector(record.role, record.name) else { throw .lost }
         assignment = try ConnectorAssignment(stored, in: configuration)
-        (queue, self.deadline) = (SinkQueue(record.deadLetterQueue, channel), deadline)
+        queue = ManagedQueue(record.deadLetterQueue, channel)
+        self.deadline = deadline
     }
 
     private var record: StoredConnector { assignment.record }
 
     /// Replays up to `limit` of the oldest letters.
-    func replay(limit: Int) throws(SinkError) -> ReplayCounts {
+    func replay(limit: Int) throws(QueueError) -> ReplayCounts {
         // Letters that return during the replay are not replayed again.
         var counts = ReplayCounts(remaining: min(limit, Int(try queue.summary().queuedMessages)))
         guard counts.remaining > 0 else { return counts }
-        try read { entries, reader throws(SinkError) in
+        try read { entries, reader throws(QueueError) in
             let page = Array(entries.prefix(counts.remaining))
             let results = Array(zip(page, try resend(page.map { DeadLetter($0.message) })))
-            let (done, kept) = (
-                results.filter { $1 == nil }, results.filter { $1?.kind == .message }
-            )
+            let done = results.filter { $1 == nil }
+            let kept = results.filter { $1?.kind == .message }
             reader.finish(done.map(\.0.receipt))
             try reader.flush()
             try moveToEnd(kept.map(\.0), reader)
             for case (_, let failure?) in results where failure.kind != .message {
-                throw SinkError(.conflict, failure.reason)
+                throw QueueError(.conflict, failure.reason)
             }
             counts.replayed += done.count
             counts.kept += kept.count
@@ -50,16 +51,17 @@ struct LetterReplay {
     }
 
     /// Removes one letter, after a replay of its message if `replays` is set.
-    func remove(_ letter: DeadLetter, replays: Bool) throws(SinkError) {
-        var (isRemoved, left) = (false, Int(try queue.summary().queuedMessages))
-        try read { entries, reader throws(SinkError) in
+    func remove(_ letter: DeadLetter, replays: Bool) throws(QueueError) {
+        var isRemoved = false
+        var left = Int(try queue.summary().queuedMessages)
+        try read { entries, reader throws(QueueError) in
             guard let own = entries.first(where: { DeadLetter($0.message).id == letter.id }) else {
                 try moveToEnd(entries, reader)
                 left -= entries.count
                 return left <= 0
             }
             if replays, let failure = try resend([letter])[0] {
-                throw SinkError(.conflict, failure.reason)
+                throw QueueError(.conflict, failure.reason)
             }
             reader.finish([own.receipt])
             try reader.flush()
@@ -67,16 +69,18 @@ struct LetterReplay {
             return true
         }
         guard isRemoved else {
-            throw SinkError(.unavailable, "the letter was not reached in time; retry")
+            throw QueueError(.unavailable, "the letter was not reached in time; retry")
         }
     }
 
     /// Passes pages to `body` until it returns true or the time is over.
-    private func read(_ body: ([Entry], QueueReader) throws(SinkError) -> Bool) throws(SinkError) {
-        let (epoch, channel) = (try attach(), queue.channel)
+    private func read(_ body: ([Entry], QueueReader) throws(QueueError) -> Bool) throws(QueueError)
+    {
+        let epoch = try attach()
+        let channel = queue.channel
         defer { queue.detach(epoch) }
         let reader = QueueReader(
-            queue, epoch, window: (SinkLimits.writeMessages, SinkLimits.writeBytes))
+            queue, epoch, window: (ManagementLimits.writeMessages, ManagementLimits.writeBytes))
         while EventLoop.clock < deadline, !channel.isClosed {
             let signals = channel.wakeup.count
             var entries: [Entry] = []
@@ -87,37 +91,39 @@ struct LetterReplay {
     }
 
     /// Waits for another request that is making progress. Replacing it would repeat its letters.
-    private func attach() throws(SinkError) -> OwnerEpoch {
+    private func attach() throws(QueueError) -> OwnerEpoch {
         var last = (oldest: UInt64?.none, at: EventLoop.clock)
         while EventLoop.clock < deadline {
-            let (seen, oldest) = (try queue.summary(), try queue.progress()?.oldestSequence)
+            let seen = try queue.summary()
+            let oldest = try queue.progress()?.oldestSequence
             if oldest != last.oldest { last = (oldest, EventLoop.clock) }
-            if !seen.isAttached || EventLoop.clock - last.at > SinkLimits.requestTime,
+            if !seen.isAttached || EventLoop.clock - last.at > ManagementLimits.requestTime,
                 let attachment = try? queue.attach(after: seen, limits: seen.limits)
             {
                 return attachment.epoch
             }
-            ThreadPause.wait(for: SinkLimits.waitSlice)
+            ThreadPause.wait(for: ManagementLimits.waitSlice)
         }
-        throw SinkError(.conflict, "another request works on the dead letters; retry")
+        throw QueueError(.conflict, "another request works on the dead letters; retry")
     }
 
-    private func moveToEnd(_ entries: [Entry], _ reader: QueueReader) throws(SinkError) {
+    private func moveToEnd(_ entries: [Entry], _ reader: QueueReader) throws(QueueError) {
         guard !entries.isEmpty else { return }
         let isDone = try queue.append(entries.map(\.message), creatingWith: .unbounded)
         reader.finish(zip(entries, isDone).filter(\.1).map(\.0.receipt))
         try reader.flush()
         if isDone.contains(false) {
-            throw SinkError(.conflict, "there is no room to move a dead letter; retry")
+            throw QueueError(.conflict, "there is no room to move a dead letter; retry")
         }
     }
 
     // MARK: Sending
 
     /// Queues the sink's own letters, and publishes the received ones. Returns the failure of each.
-    private func resend(_ letters: [DeadLetter]) throws(SinkError) -> [ConnectorFailure?] {
+    private func resend(_ letters: [DeadLetter]) throws(QueueError) -> [ConnectorFailure?] {
         var failures = [ConnectorFailure?](repeating: nil, count: letters.count)
-        var (outbound, inbound) = ([Int](), [(index: Int, message: SinkMessage)]())
+        var outbound: [Int] = []
+        var inbound = [(index: Int, message: SinkMessage)]()
         for (index, letter) in letters.enumerated() {
             guard letter.message.clientID == record.inboundPublisher else {
                 outbound.append(index)
@@ -125,7 +131,7 @@ struct LetterReplay {
             }
             do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
         }
-        let isDone = try SinkQueue.append(
+        let isDone = try ManagedQueue.append(
             outbound.map { letters[$0].message }, to: record, queue.channel)
         for (index, isDone) in zip(outbound, isDone) where !isDone {
             failures[index] = ConnectorFailure(
@@ -155,14 +161,15 @@ struct LetterReplay {
         }
     }
 
-    private func publish(_ messages: [SinkMessage]) throws(SinkError) -> SendResult {
+    private func publish(_ messages: [SinkMessage]) throws(QueueError) -> SendResult {
         var publish = LocalPublish(messages[...], by: record, queue.channel)
-        while EventLoop.clock < deadline + SinkLimits.requestTime, !queue.channel.isClosed {
+        while EventLoop.clock < deadline + ManagementLimits.requestTime, !queue.channel.isClosed {
             let signals = queue.channel.wakeup.count
             if let result = publish.result() { return result }
-            queue.channel.wakeup.wait(after: signals, until: EventLoop.clock + SinkLimits.waitSlice)
+            queue.channel.wakeup.wait(
+                after: signals, until: EventLoop.clock + ManagementLimits.waitSlice)
         }
-        throw SinkError(.refused(.unknown))
+        throw QueueError(.refused(.unknown))
     }
 }
 

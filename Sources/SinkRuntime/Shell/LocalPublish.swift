@@ -3,6 +3,7 @@ import EventLoops
 import MQTT
 import NodeAPI
 import Policy
+import Queues
 import Sinks
 
 /// A batch that a source or a republishing sink is publishing to its own cluster.
@@ -107,7 +108,7 @@ struct LocalPublish {
         }
         let isFull =
             response == .published(.refused(.quotaExceeded)) || response == .refused(.storageFull)
-        let cause = isFull ? "a queue, a quota or the disk is full" : "\(SinkError(response))"
+        let cause = isFull ? "a queue, a quota or the disk is full" : "\(QueueError(response))"
         return ConnectorFailure(.temporary, "cannot publish: " + cause)
     }
 }

@@ -3,6 +3,7 @@ import EventLoops
 import Inbox
 import NodeAPI
 import Policy
+import Queues
 import Sinks
 
 /// A subscription of the program that embeds the node. It is a queue like that of a sink, which
@@ -13,7 +14,7 @@ package final class LocalSubscription: Sendable {
     /// Receives the next messages; none once the subscription has ended. Must not block.
     package typealias Completion = @Sendable ([SinkMessage]) -> Void
 
-    private let queue: SinkQueue
+    private let queue: ManagedQueue
     /// The calls of `next` that wait; nil once the thread has ended.
     private let waiting = Guarded<[Completion]?>([])
 
@@ -21,21 +22,25 @@ package final class LocalSubscription: Sendable {
     package init(
         _ filters: [String], tenant: TenantName, queueBytes: Int,
         _ administration: SinkAdministration
-    ) throws(SinkError) {
+    ) throws(QueueError) {
         try administration.channel.require(.isolation, for: "sinks and sources")
         let origin = SinkQueueID.origin(name: "$subscription", number: SecureRandom.uint64())
         let id = SinkQueueID.partition(0, of: 1, origin: origin)
-        queue = SinkQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)
+        queue = ManagedQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)
         let limits = QueueLimits(bytes: queueBytes, .dropOldest)
         // The queue expires when the end of this node's epoch has detached it.
         let epoch = try queue.attach(after: SessionSummary(), limits: limits, expirySeconds: 1)
             .epoch
-        try queue.configure(filters.map { .init(sinkFilter: $0, .dropOldest) }, limits, as: epoch)
+        for filter in Set(filters) {
+            let subscription = StoredSubscription(sinkFilter: filter, .dropOldest)
+            let response = queue.channel.ask(queue.request(subscription.request(as: epoch)))
+            if case .refused = response { throw QueueError(response) }
+        }
         let hasStarted = DetachedThread.start(name: "apus-subscriber") { [queue, waiting] in
             try? Self.serve(queue, epoch, waiting)
             for completion in waiting.withLock({ $0.take() }) ?? [] { completion([]) }
         }
-        guard hasStarted else { throw SinkError(.unavailable, "cannot start a thread") }
+        guard hasStarted else { throw QueueError(.unavailable, "cannot start a thread") }
     }
 
     deinit { cancel() }
@@ -52,8 +57,8 @@ package final class LocalSubscription: Sendable {
     }
 
     private static func serve(
-        _ queue: SinkQueue, _ epoch: OwnerEpoch, _ waiting: Guarded<[Completion]?>
-    ) throws(SinkError) {
+        _ queue: ManagedQueue, _ epoch: OwnerEpoch, _ waiting: Guarded<[Completion]?>
+    ) throws(QueueError) {
         let reader = QueueReader(
             queue, epoch, window: (SinkLimits.creditMessagesMin, SinkLimits.creditBytesMin))
         var (messages, receipts) = ([SinkMessage](), [QueueReceipt]())

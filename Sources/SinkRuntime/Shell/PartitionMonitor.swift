@@ -1,5 +1,6 @@
 import Base
 import Policy
+import Queues
 import Sinks
 
 /// Keeps the report of one partition on this node, shows it to other nodes while this node is the

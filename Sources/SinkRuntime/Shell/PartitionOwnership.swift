@@ -3,13 +3,14 @@ import EventLoops
 import Inbox
 import KV
 import Policy
+import Queues
 import Sinks
 
 /// This node's part in one partition: it attaches when `OwnerElection` says so, makes the queue
 /// match the record, and starts and stops the partition's thread. Confined to the supervisor.
 ///
 /// ```
-///   attach -> confirm that the record is current -> set filters and limits -> let the thread work
+///   attach -> confirm that the record is current -> reconcile the queue -> let the thread work
 /// ```
 /// That order keeps a node with an old record from doing harm. A later owner fences its changes,
 /// and a deletion that it has not seen comes after its attach, and so removes the queue.
@@ -17,7 +18,7 @@ final class PartitionOwnership {
     let monitor: PartitionMonitor
     private(set) var run: PartitionRun?
     private let number: Int
-    private let queue: SinkQueue
+    private let queue: ManagedQueue
     private let environment: SinkEnvironment
     private let supervisor: Wakeup
     private var election: OwnerElection
@@ -33,7 +34,7 @@ final class PartitionOwnership {
         _ environment: SinkEnvironment, _ probe: ReachabilityProbe, supervisor: Wakeup
     ) {
         self.probe = probe
-        queue = SinkQueue(record.queues[number], channel)
+        queue = ManagedQueue(record.queues[number], channel)
         election = OwnerElection(queue: queue.name.clientID, node: channel.address.node)
         monitor = PartitionMonitor(record, partition: number, environment)
         (self.number, self.environment, self.supervisor) = (number, environment, supervisor)
@@ -43,7 +44,7 @@ final class PartitionOwnership {
     func review(
         _ assignment: ConnectorAssignment, _ summary: SessionSummary?, _ candidates: [NodeID]
     )
-        throws(SinkError)
+        throws(QueueError)
     {
         let now = EventLoop.clock
         let isCandidate = candidates.contains(queue.channel.address.node)
@@ -63,7 +64,7 @@ final class PartitionOwnership {
             monitor.setCutOff(isCutOff)
             collect(detaching: !isCandidate)
         }
-        guard let summary else { throw SinkError(.refused(.unavailable)) }
+        guard let summary else { throw QueueError(.refused(.unavailable)) }
         if run == nil { try attachIfDue(assignment, summary, candidates) }
         if let run, !run.channel.isClosed { try apply(assignment, to: run) }
     }
@@ -89,17 +90,18 @@ final class PartitionOwnership {
 
     private func attachIfDue(
         _ assignment: ConnectorAssignment, _ summary: SessionSummary, _ candidates: [NodeID]
-    ) throws(SinkError) {
+    ) throws(QueueError) {
         let isAble = { [environment, number, queue] in
             let connector = try? environment.makeConnector(
                 assignment.record, assignment.definition, partition: number, queue.channel)
             connector?.close()
             return connector != nil
         }
-        let (now, addresses) = (EventLoop.clock, assignment.definition.addresses)
+        let now = EventLoop.clock
+        let addresses = assignment.definition.addresses
         let isCutOff = !addresses.isEmpty && isOwnerCutOff(summary)
         let owner = summary.owner.map {
-            ($0.node, summary.principal != SinkQueue.unableUser && !isCutOff)
+            ($0.node, summary.principal != ManagedQueue.unableUser && !isCutOff)
         }
         let needsProof = isCutOff || cutOffAt != nil && !addresses.isEmpty
         let waits = owner?.1 == true && cutOffAt.map { now - $0 < SinkLimits.cutOffTime } == true
@@ -108,7 +110,7 @@ final class PartitionOwnership {
         }
         guard isDue else { return }
         cutOffAt = nil
-        let own = SinkQueue(queue.name, try NodeChannel(environment.gateway))
+        let own = ManagedQueue(queue.name, try NodeChannel(environment.gateway))
         let attachment = try own.attach(
             after: summary, limits: assignment.definition.queueLimits, isAble: isAble())
         let run = PartitionRun(assignment, partition: number, own, attachment, monitor, environment)
@@ -129,14 +131,18 @@ final class PartitionOwnership {
         }?.isCutOff == true
     }
 
-    private func apply(_ assignment: ConnectorAssignment, to run: PartitionRun) throws(SinkError) {
+    private func apply(_ assignment: ConnectorAssignment, to run: PartitionRun) throws(QueueError) {
         let (record, definition) = (assignment.record, assignment.definition)
         run.order { $0.pairedSinks = assignment.pairedSinks }
         guard monitor.report.revision != assignment.revision else { return }
         let current = try queue.channel.currentConfiguration().connector(record.role, record.name)
         guard current?.revision == assignment.revision else { throw .lost }
         run.order { $0.isPaused = record.isPaused }
-        try queue.configure(definition.subscriptions, definition.queueLimits, as: run.epoch)
+        let reconciler = Reconciler((record, assignment.revision), reader: (number, run.epoch))
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        guard queue.channel.complete(reconciler, until: deadline)?.isSuperseded == false else {
+            throw .lost
+        }
         do {
             // `start: latest` begins before the change is confirmed.
             if let sink = definition.sink, sink.source != nil {

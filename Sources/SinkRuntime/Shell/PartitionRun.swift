@@ -1,6 +1,7 @@
 import Base
 import KV
 import Policy
+import Queues
 import Sinks
 
 /// One period in which this node runs a partition, with one definition and one owner epoch. The
@@ -21,7 +22,7 @@ final class PartitionRun: Sendable {
     let epoch: OwnerEpoch
     let incarnation: UInt64
     /// Its channel is attached to it, and belongs to the partition's thread.
-    let queue: SinkQueue
+    let queue: ManagedQueue
     let monitor: PartitionMonitor
     let environment: SinkEnvironment
     let ended = Latch()
@@ -30,7 +31,7 @@ final class PartitionRun: Sendable {
     private let state = Guarded(Orders())
 
     init(
-        _ assignment: ConnectorAssignment, partition: Int, _ queue: SinkQueue,
+        _ assignment: ConnectorAssignment, partition: Int, _ queue: ManagedQueue,
         _ attachment: (epoch: OwnerEpoch, incarnation: UInt64), _ monitor: PartitionMonitor,
         _ environment: SinkEnvironment
     ) {
@@ -64,7 +65,7 @@ final class PartitionRun: Sendable {
     /// Stores dead letters, and returns the arguments of `SinkMachine.stored`.
     func store(_ letters: [SinkMessage]) -> (isStored: [Bool], failure: ConnectorFailure?) {
         do {
-            let isStored = try SinkQueue(record.deadLetterQueue, channel)
+            let isStored = try ManagedQueue(record.deadLetterQueue, channel)
                 .append(letters, creatingWith: definition.deadLetterLimits)
             let full = "the dead letters are full; purge them, or raise deadLetters.queueBytes"
             return (isStored, isStored.contains(false) ? .init(.configuration, full) : nil)

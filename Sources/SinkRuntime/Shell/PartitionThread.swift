@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Queues
 import Sinks
 
 /// The thread of one running partition. It owns the connector, and drives it in both directions.
@@ -62,7 +63,7 @@ struct PartitionThread {
         }
     }
 
-    private mutating func work() throws(SinkError) {
+    private mutating func work() throws(QueueError) {
         let wakeup = run.channel.wakeup
         var reported: ConnectorFailure??
         var watch = BridgeWatch(run)

@@ -2,6 +2,7 @@ import Base
 import EventLoops
 import Inbox
 import NodeAPI
+import Queues
 import Sinks
 
 /// Reads and acknowledges the entries of the queue to which a channel is attached.
@@ -9,13 +10,13 @@ import Sinks
 /// Confined to one thread, and bounded by the window of its credit. One acknowledgement is in
 /// flight at a time, while the thread goes on.
 final class QueueReader {
-    let queue: SinkQueue
+    let queue: ManagedQueue
     private var credit: ReaderCredit
     private var inFlight: (number: UInt32, request: NodeRequest)?
     /// The entries for the next acknowledgement. They still use credit.
     private var finished: [QueueReceipt] = []
 
-    init(_ queue: SinkQueue, _ epoch: OwnerEpoch, window: ReaderCredit.Amount) {
+    init(_ queue: ManagedQueue, _ epoch: OwnerEpoch, window: ReaderCredit.Amount) {
         self.queue = queue
         credit = ReaderCredit(queue.session, epoch, window: window)
     }
@@ -32,7 +33,7 @@ final class QueueReader {
 
     /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are
     /// due. Throws if another reader has attached.
-    func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(SinkError) {
+    func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(QueueError) {
         let now = EventLoop.clock
         var damaged: [QueueReceipt] = []
         for block in queue.channel.takePushes() {
@@ -50,16 +51,17 @@ final class QueueReader {
     }
 
     /// Waits until all finished entries are removed from the queue.
-    func flush() throws(SinkError) {
-        let (wakeup, deadline) = (queue.channel.wakeup, EventLoop.clock + SinkLimits.requestTime)
+    func flush() throws(QueueError) {
+        let wakeup = queue.channel.wakeup
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
         while true {
             let seen = wakeup.count
             try acknowledge()
             if inFlight == nil { return }
             guard EventLoop.clock < deadline, !queue.channel.isClosed else {
-                throw SinkError(.refused(.unknown))
+                throw QueueError(.refused(.unknown))
             }
-            wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.waitSlice)
+            wakeup.wait(after: seen, until: EventLoop.clock + ManagementLimits.waitSlice)
         }
     }
 
@@ -70,11 +72,11 @@ final class QueueReader {
         queue.channel.send(queue.request(.credit(writer.array)), isExpected: false)
     }
 
-    private func acknowledge() throws(SinkError) {
+    private func acknowledge() throws(QueueError) {
         if let (number, request) = inFlight {
             guard let response = queue.channel.take(number) else { return }
             guard let bytes = response.bytes else {
-                ThreadPause.wait(for: SinkLimits.waitSlice)
+                ThreadPause.wait(for: ManagementLimits.waitSlice)
                 return inFlight = (queue.channel.send(request), request)
             }
             inFlight = nil

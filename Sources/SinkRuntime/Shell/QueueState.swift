@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import NodeAPI
+import Queues
 
 /// What the range of a sink's queue says about it.
 package struct QueueState: Sendable {
@@ -26,7 +27,7 @@ package struct QueueState: Sendable {
     static func read(_ names: [AdminSessionName], _ channel: NodeChannel, needsAge: (Int) -> Bool)
         -> [QueueState]
     {
-        let queues = names.map { SinkQueue($0, channel) }
+        let queues = names.map { ManagedQueue($0, channel) }
         var states = channel.wait(for: queues.map { $0.send(.show($0.session)) }).map { response in
             QueueState(summary: response?.bytes.map { .decode($0) ?? SessionSummary() })
         }

@@ -10,6 +10,9 @@ final class ReachabilityProbe: Sendable {
         var last: (addresses: [RemoteAddress], isReachable: Bool, at: Instant)?
     }
 
+    /// Outlasts the pause and the next probe, so that regular callers always have a result.
+    private static let resultLifetime = SinkLimits.probeTime * 3
+
     private let state = Guarded(State())
 
     /// Nil until there is a recent result.
@@ -20,7 +23,7 @@ final class ReachabilityProbe: Sendable {
             let age = last.map { EventLoop.clock - $0.at } ?? SinkLimits.probeTime
             if age >= SinkLimits.probeTime, !state.isRunning {
                 state.isRunning = DetachedThread.start(name: "apus-probe") { self.probe(addresses) }
-                if age > SinkLimits.probeTime * 3 { state.last = nil }
+                if age > Self.resultLifetime { state.last = nil }
             }
             return state.last == nil ? nil : last?.isReachable
         }

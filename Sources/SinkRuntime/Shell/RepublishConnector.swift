@@ -1,6 +1,7 @@
 import Base
 import EventLoops
 import Policy
+import Queues
 import Sinks
 
 /// The connector of a sink whose destination is its own cluster.
@@ -20,7 +21,7 @@ final class RepublishConnector: SinkConnector {
 
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
         var publish = LocalPublish(
-            batch.prefix(SinkLimits.writeMessages), as: shape, by: record, channel)
+            batch.prefix(ManagementLimits.writeMessages), as: shape, by: record, channel)
         while !channel.isClosed {
             let seen = channel.wakeup.count
             if let result = publish.result() { return result }

@@ -3,6 +3,7 @@ import EventLoops
 import MQTT
 import NodeAPI
 import Policy
+import Queues
 import Sinks
 
 /// Queues the retained messages that match a sink's filters, a page at a time. The owner of the
@@ -26,7 +27,7 @@ struct RetainedReplay {
     }
 
     /// Throws if it cannot go on now. Returns whether it is done.
-    mutating func advance(until deadline: Instant) throws(SinkError) -> Bool {
+    mutating func advance(until deadline: Instant) throws(QueueError) -> Bool {
         // Before the routes hold, a change after the read would be missed.
         guard try ConnectorStatus.read([(record, revision)], channel)[0].isInForce else {
             throw .lost
@@ -37,7 +38,7 @@ struct RetainedReplay {
             (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
             list.limit = SinkLimits.retainedPage
             let response = channel.ask(.retainedList(list))
-            guard case .retainedPage(let page) = response else { throw SinkError(response) }
+            guard case .retainedPage(let page) = response else { throw QueueError(response) }
             try queue(page.items.map(\.topic).filter(isNew))
             position = (position.filter + (page.cursor.isEmpty ? 1 : 0), page.cursor)
         }
@@ -56,19 +57,20 @@ struct RetainedReplay {
 
     /// A newer message may reach the queue between the read and the insert. Each topic is therefore
     /// read again until it has not changed, so that the destination ends with the newest value.
-    private func queue(_ topics: [[UInt8]]) throws(SinkError) {
+    private func queue(_ topics: [[UInt8]]) throws(QueueError) {
         var messages = try read(topics).filter { !$0.payload.isEmpty }
         for _ in 0..<Self.roundsMax {
             messages.removeAll { $0.publisher == record.origin }
             guard !messages.isEmpty else { return }
-            let isDone = try SinkQueue.append(messages.map(SinkMessage.init), to: record, channel)
-            guard !isDone.contains(false) else { throw SinkError(.conflict, "the sink is full") }
+            let isDone = try ManagedQueue.append(
+                messages.map(SinkMessage.init), to: record, channel)
+            guard !isDone.contains(false) else { throw QueueError(.conflict, "the sink is full") }
             messages = zip(messages, try read(messages.map(\.topic))).filter(!=).map(\.1)
         }
     }
 
     /// A deleted topic becomes a message without a payload.
-    private func read(_ topics: [[UInt8]]) throws(SinkError) -> [AdminMessage] {
+    private func read(_ topics: [[UInt8]]) throws(QueueError) -> [AdminMessage] {
         let numbers: [UInt32?] = topics.map {
             channel.send(.retainedShow(record.tenant, topic: $0))
         }
@@ -82,7 +84,7 @@ struct RetainedReplay {
                     LoopGuard.clear(&message.properties)
                 }
             } else if response != .refused(.notFound) {
-                throw SinkError(response)
+                throw QueueError(response)
             }
             message.retain = true
             messages.append(message)

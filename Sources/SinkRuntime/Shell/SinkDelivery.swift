@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Queues
 import Sinks
 
 /// Moves the messages of one partition from its queue to a connector, as `SinkMachine` decides.
@@ -23,7 +24,7 @@ final class SinkDelivery {
             max(sink.batch.bytes * SinkLimits.creditBatches, SinkLimits.creditBytesMin)
         )
         // A limit of 0 means none. A stream fills only half of the queue.
-        crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / 2
+        crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
         reader = QueueReader(run.queue, run.epoch, window: usualWindow)
         let loopGuard: LoopGuard? =
             switch sink.destination {
@@ -52,14 +53,13 @@ final class SinkDelivery {
     }
 
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner.
-    func step(isPaused: Bool) throws(SinkError) -> Instant {
+    func step(isPaused: Bool) throws(QueueError) -> Instant {
         let now = EventLoop.clock
         reader.setWindow(window(isPaused: isPaused))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
         let clock = run.environment.clock
-        let (wallTime, clusterTime) = (
-            clock.plausible(run.environment.node.wallTime(), at: now), clock.clusterTime(at: now)
-        )
+        let wallTime = clock.plausible(run.environment.node.wallTime(), at: now)
+        let clusterTime = clock.clusterTime(at: now)
         try reader.read { entry, receipt in
             var message = entry
             message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)

@@ -3,6 +3,7 @@ import EventLoops
 import NodeServices
 import NodeSetup
 import Policy
+import Queues
 import Sinks
 
 /// What the sinks and sources on one node share. Safe to use from any thread.

@@ -3,6 +3,7 @@ import EventLoops
 import NodeServices
 import NodeSetup
 import Policy
+import Queues
 
 /// Runs the sinks and sources of the replicated configuration on this node.
 ///
@@ -20,16 +21,17 @@ package final class SinkService: NodeService, Sendable {
     private let wakeup = Wakeup()
     private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
     private let started = Latch()
-    private let streams: DefinitionSupervisor
 
     package init(_ environment: SinkEnvironment) {
         self.environment = environment
-        streams = DefinitionSupervisor(environment)
     }
 
     package func start() throws(NodeStartError) {
         environment.gateway.connectors.onDrain { [supervisors] in Self.wake(supervisors) }
-        guard DetachedThread.start(name: "apus-sinks", { self.run() }) else {
+        let definitions = SupervisorThread(environment.gateway, stopped: environment.stopped)
+        guard definitions.start(onRepair: { [started] in started.open() }),
+            DetachedThread.start(name: "apus-sinks", { self.run() })
+        else {
             throw NodeStartError(isInConfiguration: false, description: "cannot start a thread")
         }
     }
@@ -65,9 +67,7 @@ package final class SinkService: NodeService, Sendable {
             if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
                 watched = revision
             }
-            let watchesStreams = streams.startIfNeeded()
-            let isComplete =
-                watchesStreams && known.records.allSatisfy(supervise) && watched == revision
+            let isComplete = known.records.allSatisfy(supervise) && watched == revision
             let retryAt = EventLoop.clock + SinkLimits.reviewInterval
             wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
         }
@@ -87,7 +87,9 @@ package final class SinkService: NodeService, Sendable {
 
     /// Starts the record's supervisor unless its name has one. Returns false if that has failed.
     private func supervise(_ record: StoredConnector) -> Bool {
-        guard supervisors.withLock({ $0[record.key] == nil }) else { return true }
+        guard !record.isDeleted, supervisors.withLock({ $0[record.key] == nil }) else {
+            return true
+        }
         let own = Wakeup()
         supervisors.withLock { $0[record.key] = own }
         let hasStarted = DetachedThread.start(name: "apus-sinks") { [self] in

@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Queues
 import Sinks
 
 /// Publishes what a source or the inbound side of a bridge receives.
@@ -27,7 +28,7 @@ final class SourceIntake {
     }
 
     var failure: ConnectorFailure? {
-        if let publish, EventLoop.clock - publish.startedAt > SinkLimits.requestTime {
+        if let publish, EventLoop.clock - publish.startedAt > ManagementLimits.requestTime {
             return ConnectorFailure(
                 .temporary, "publishing waits for a full sink, a slow subscriber or a quorum")
         }
@@ -48,7 +49,7 @@ final class SourceIntake {
             guard !orders.isPaused, orders.stopBy == nil else { return .distantFuture }
             guard EventLoop.clock >= backoff.retryAt else { return backoff.retryAt }
             let waits = connector.descriptor == nil
-            let batch = try connector.receive(waiting: waits ? SinkLimits.waitSlice : .zero)
+            let batch = try connector.receive(waiting: waits ? ManagementLimits.waitSlice : .zero)
             backoff.succeed()
             if batch.isEmpty { awaitedInput = connector.descriptor } else { add(batch, orders) }
             return awaitedInput == nil ? .zero : .distantFuture

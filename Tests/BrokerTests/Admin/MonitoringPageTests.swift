@@ -1,6 +1,7 @@
 import Foundation
 import NodeAPI
 import Policy
+import Queues
 import SinkRuntime
 import Testing
 
@@ -34,7 +35,7 @@ struct MonitoringPageTests {
             let families = builtIn + services[title, default: []].map(MetricFamily.init)
             text += table("### \(title)", head, families.map(row))
         }
-        let sinks = (SinkMetrics.all + DefinitionSupervisor.metrics).map(MetricFamily.init).map(row)
+        let sinks = (SinkMetrics.all + StreamMetrics.metrics).map(MetricFamily.init).map(row)
         text += table("### Sinks and sources", head, sinks)
         let owners = MetricTable.memoryRows.map { ["`\($0.name)`", $0.help] }
         text += table("## Memory owners", ["`owner`", "Memory"], owners)

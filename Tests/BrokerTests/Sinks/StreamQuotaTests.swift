@@ -1,5 +1,5 @@
 import Policy
-import SinkRuntime
+import Queues
 import Testing
 
 @Suite("The quota of streams")
@@ -9,7 +9,7 @@ struct StreamQuotaTests {
         let quota = StreamQuota(clusterBytes: 8 << 30, tenantBytes: 1 << 30)
         let streams = ["a", "b"].map { StoredStream($0, in: .standard, number: 1, topics: ["#"]) }
         try quota.check(streams[0], replacing: nil, among: [])
-        #expect(throws: SinkError.self) {
+        #expect(throws: QueueError.self) {
             try quota.check(streams[1], replacing: nil, among: [streams[0]])
         }
         var smaller = streams[1]

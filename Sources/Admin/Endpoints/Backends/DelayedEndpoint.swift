@@ -1,6 +1,6 @@
 import JSONCoding
 import NodeAPI
-import SinkRuntime
+import Queues
 
 /// Endpoints that list and cancel delayed messages.
 enum DelayedEndpoint {

@@ -1,7 +1,7 @@
 import JSONCoding
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// Endpoints for the declarations of shared groups. `QueueEndpoint` lists all groups.
@@ -35,7 +35,7 @@ enum GroupEndpoint {
         let record: StoredGroup
         do { record = try StoredGroup(request.parameters[0], in: tenant, json: request.body) } catch
         {
-            throw Problem(SinkError(.definitionInvalid, error.description))
+            throw Problem(QueueError(.definitionInvalid, error.description))
         }
         let (revision, isNew) = try await store(record, request)
         return .versioned(json(record, revision), revision, status: isNew ? .created : .ok)

@@ -2,7 +2,7 @@ import Base
 import JSONCoding
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 
 /// Endpoints for tenants with their settings and quotas. Only a key without a tenant may change
 /// them, because a tenant must not raise its own limits.
@@ -234,12 +234,8 @@ enum TenantEndpoint {
         let name = try request.tenant(named: request.parameters[0])
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let subject = "stored tenant '\(name)'"
-        let connectors = try request.storedConfiguration().connectors.map(\.record)
-        let groups = try request.storedConfiguration().groups(in: .only(name))
-        let streams = try request.storedConfiguration().streams(in: .only(name))
-        if let left = connectors.first(where: { $0.tenant == name && !$0.isDeleted })?.subject
-            ?? streams.first?.record.subject ?? groups.first?.record.subject
-        {
+        let definitions = try request.storedConfiguration().definitions.map(\.record)
+        if let left = definitions.first(where: { $0.tenant == name && !$0.isDeleted })?.subject {
             throw Problem(
                 .conflict, "tenantNotEmpty",
                 "tenant '\(name)' has the \(left); delete that first")

@@ -1,6 +1,7 @@
 import Base
 import MQTT
 import NodeAPI
+import Queues
 import SinkRuntime
 import Sinks
 

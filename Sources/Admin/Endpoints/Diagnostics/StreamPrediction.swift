@@ -1,6 +1,6 @@
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// What `why` says about the streams that keep a topic.

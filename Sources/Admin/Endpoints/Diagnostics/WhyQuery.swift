@@ -2,7 +2,7 @@ import Base
 import MQTT
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 
 /// The imagined message of a `why` request.
 struct WhyQuery: Sendable {

@@ -1,5 +1,6 @@
 import Base
 import JSONCoding
+import Queues
 import SinkRuntime
 
 extension ConnectorStatus {

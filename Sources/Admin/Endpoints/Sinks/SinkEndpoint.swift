@@ -2,6 +2,7 @@ import Base
 import HTTPTypes
 import JSONCoding
 import Policy
+import Queues
 import SinkRuntime
 import Sinks
 
@@ -135,7 +136,7 @@ struct SinkEndpoint {
 }
 
 extension Problem {
-    init(_ error: SinkError) {
+    init(_ error: QueueError) {
         let status: HTTPResponse.Status =
             switch error.kind {
             case .unavailable: .serviceUnavailable

@@ -3,7 +3,7 @@ import JSONCoding
 import MQTT
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// The messages of a stream, and series of their numbers.

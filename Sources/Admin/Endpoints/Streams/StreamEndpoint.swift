@@ -2,7 +2,7 @@ import Base
 import JSONCoding
 import NodeAPI
 import Policy
-import SinkRuntime
+import Queues
 import Sinks
 
 /// Endpoints for the streams of a tenant.
@@ -71,7 +71,7 @@ enum StreamEndpoint {
                 request.parameters[0], in: tenant, number: SecureRandom.uint64() >> 16,
                 json: request.body)
         } catch {
-            throw Problem(SinkError(.definitionInvalid, error.description))
+            throw Problem(QueueError(.definitionInvalid, error.description))
         }
         let (status, isNew) = try await run(request) { try $0.put(record, if: condition) }
         return .versioned(json(status), status.revision, status: isNew ? .created : .ok)

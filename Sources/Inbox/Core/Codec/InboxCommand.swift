@@ -33,6 +33,10 @@ package enum InboxCommand: Equatable, Sendable {
     indirect case declareGroup(SessionName, GroupDeclaration)
     indirect case delay(DelayCommand)
     case cancelDelayed(SessionName, [DelayedID])
+    /// These two exist from `ClusterVersion.definitions`.
+    case audit(AuditCommand)
+    /// Tells the readers of a partition that its messages before a wall time are lost.
+    case markStreamLoss(SessionName, until: WallTime)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -40,6 +44,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
+        case audit, markStreamLoss
     }
 
     var kind: Kind {
@@ -70,6 +75,8 @@ package enum InboxCommand: Equatable, Sendable {
         case .declareGroup: .declareGroup
         case .delay: .delay
         case .cancelDelayed: .cancelDelayed
+        case .audit: .audit
+        case .markStreamLoss: .markStreamLoss
         }
     }
 
@@ -112,6 +119,10 @@ package enum InboxCommand: Equatable, Sendable {
             group.encode(into: &writer)
             declaration.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
+        case .audit(let command): command.encode(into: &writer)
+        case .markStreamLoss(let partition, let wall):
+            partition.encode(into: &writer)
+            writer.append(bigEndian: wall.milliseconds)
         case .cancelDelayed(let shard, let ids):
             shard.encode(into: &writer)
             writer.append(list16: ids) { $1.encode(into: &$0) }
@@ -160,6 +171,9 @@ package enum InboxCommand: Equatable, Sendable {
                     SessionName(&fields),
                     GroupDeclaration(&fields))
             case .delay: .delay(DelayCommand(&fields))
+            case .audit: .audit(AuditCommand(&fields))
+            case .markStreamLoss:
+                .markStreamLoss(SessionName(&fields), until: WallTime(milliseconds: fields.u64()))
             case .cancelDelayed:
                 .cancelDelayed(
                     SessionName(&fields),

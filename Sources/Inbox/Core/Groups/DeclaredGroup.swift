@@ -23,6 +23,9 @@ final class DeclaredGroup {
             new.isWithdrawn ? time.milliseconds + StreamLimits.tombstoneMilliseconds : .max
     }
 
+    /// Lets any revision of the definition apply.
+    func forgetRevision() { declaration.revision = 0 }
+
     func encode(into writer: inout ByteWriter) {
         declaration.encode(into: &writer)
         writer.append(bigEndian: removalTime)

@@ -4,7 +4,7 @@ import MQTT
 /// What an operator has declared about a shared group. Exists from `ClusterVersion.budgets`.
 package struct GroupDeclaration: Equatable, Sendable {
     /// The revision of the definition. Only a newer one replaces it.
-    package let revision: UInt64
+    package internal(set) var revision: UInt64
     package var strategy = GroupStrategy.balanced
     package var keepsWithoutMembers = false
     /// 0 for no limit, and for the tenant's limit.

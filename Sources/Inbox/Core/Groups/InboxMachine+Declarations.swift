@@ -20,10 +20,7 @@ extension InboxMachine {
         let index = openGroup(name, position)
         declared.replace(with: new, nextSequence: sessions[index].pointee.nextSequence, at: time)
         extras(index).group.declared = declared
-        beginKey(index, .declaration)
-        beginValue()
-        declared.encode(into: &value)
-        put(output)
+        putDeclaration(declared, of: index, output)
         setFilters(
             new.isWithdrawn ? [] : [Array(name.clientID.dropFirst())],
             options: new.keepsWithoutMembers ? 1 : 0,
@@ -32,6 +29,20 @@ extension InboxMachine {
         putCounters(index, output)
         schedule(index)
         if extras(index).group.members.isEmpty { lastMemberLeft(index, position, output) }
+    }
+
+    func forgetDeclarationRevision(of index: Int32, _ output: MachineOutput) {
+        guard let declared = sessions[index].pointee.extras?.group.declared else { return }
+        declared.forgetRevision()
+        putDeclaration(declared, of: index, output)
+    }
+
+    private func putDeclaration(_ declared: DeclaredGroup, of index: Int32, _ output: MachineOutput)
+    {
+        beginKey(index, .declaration)
+        beginValue()
+        declared.encode(into: &value)
+        put(output)
     }
 
     func removeWithdrawnDeclaration(_ index: Int32, _ output: MachineOutput) {

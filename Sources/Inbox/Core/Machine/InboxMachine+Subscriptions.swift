@@ -280,6 +280,18 @@ extension InboxMachine {
         emitIntents(index, from: number, output)
     }
 
+    /// Makes the home worker apply every subscription again, unless it is being applied anyway.
+    func renewRoutes(of index: Int32, _ output: MachineOutput) {
+        guard sessions[index].pointee.subscriptionCount > 0 else { return }
+        let first = sessions[index].pointee.nextNumber
+        for subscription in subscriptionPage(index, skip: 0, bytesMax: .max).subscriptions
+        where !sessions[index].pointee.hasIntent(subscription.filter) {
+            _ = addIntent(index, isAddition: true, subscription, output)
+        }
+        putCounters(index, output)
+        emitIntents(index, from: first, output)
+    }
+
     private func removeLate(
         _ index: Int32, _ done: SessionExtras.Intent, _ output: MachineOutput
     ) {

@@ -50,6 +50,22 @@ extension InboxMachine {
         output.result.append(status: .ok)
     }
 
+    func forgetStreamGeneration(of index: Int32, _ output: MachineOutput) {
+        guard let log = sessions[index].pointee.extras?.stream, !log.isDeleted else { return }
+        log.forgetGeneration()
+        trim(log, of: index, output)
+    }
+
+    func markStreamLoss(_ partition: SessionName, until wall: WallTime, _ output: MachineOutput) {
+        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard let (index, log) = findStream(partition) else {
+            return output.result.append(status: .noSession)
+        }
+        log.markLoss(until: wall.milliseconds)
+        trim(log, of: index, output)
+        output.result.append(status: .ok)
+    }
+
     func findStream(_ partition: SessionName) -> (index: Int32, log: StreamLog)? {
         let index = find(partition)
         guard index >= 0, let log = sessions[index].pointee.extras?.stream, !log.isDeleted else {

@@ -42,6 +42,18 @@ final class StreamLog {
         max(open.end, StreamOffset.first(afterRecoveries: term / RecoveryLimits.termLeap))
     }
 
+    /// Whether earlier messages are missing although none was trimmed or purged.
+    var beginsAfterLoss: Bool {
+        trimmedWall > 0 && deletedTo == 0 && trimmed.isEmpty
+            && first == (sealed.first ?? open).first
+    }
+
+    /// Records that a recovery has lost the messages before this wall time.
+    func markLoss(until wall: UInt64) { trimmedWall = max(trimmedWall, wall) }
+
+    /// Lets any revision of the definition apply.
+    func forgetGeneration() { generation = 0 }
+
     func define(_ command: DefineStreamCommand, at time: UInt64) {
         generation = command.generation
         ageMax = command.ageMilliseconds

@@ -60,7 +60,8 @@ final class StreamScan {
         let start = max(span.lowerBound, inside.first?.first ?? span.upperBound)
         hasGap =
             query.offset == 0
-            ? query.times.lowerBound > 0 && query.times.lowerBound <= log.trimmedWall
+            ? (query.times.lowerBound > 0 || log.beginsAfterLoss)
+                && query.times.lowerBound <= log.trimmedWall
             : query.offset != start
         var end = start
         inside = Array(inside.prefix { exchange(&end, with: $0.end) >= $0.first })

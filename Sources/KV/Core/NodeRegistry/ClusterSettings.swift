@@ -6,7 +6,8 @@ import Base
 /// ```
 ///   position u64 | flags u8 | count u8, each: store u8 | voters u8
 ///   active cluster version u8, if flag 2 is set
-///   flags: 1 the balancer is paused, 2 has an active version
+///   repaired generation u64, if flag 4 is set
+///   flags: 1 the balancer is paused, 2 has an active version, 4 has been repaired
 /// ```
 package struct ClusterSettings: Equatable, Sendable {
     /// The bounds on the number of voters of a range.
@@ -17,6 +18,8 @@ package struct ClusterSettings: Equatable, Sendable {
     private(set) var isBalancerPaused = false
     /// Nil until the nodes of a new cluster have registered their versions. Never falls.
     private(set) var activeVersion: ClusterVersion?
+    /// See `NodeRegistry.repairedGeneration`. Never falls.
+    private(set) var repairedGeneration: UInt64 = 0
     /// The log position of the last change, or 0 if there has been none.
     private(set) var changedAt: UInt64 = 0
 
@@ -39,15 +42,22 @@ package struct ClusterSettings: Equatable, Sendable {
         changedAt = position
     }
 
+    mutating func finishRepair(of generation: UInt64, at position: UInt64) {
+        repairedGeneration = generation
+        changedAt = position
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: changedAt)
-        writer.append((isBalancerPaused ? 1 : 0) | (activeVersion == nil ? 0 : 2))
+        let fields: UInt8 = (activeVersion == nil ? 0 : 2) | (repairedGeneration == 0 ? 0 : 4)
+        writer.append((isBalancerPaused ? 1 : 0) | fields)
         writer.append(UInt8(voters.count))
         for (store, count) in voters.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             writer.append(store.rawValue)
             writer.append(UInt8(count))
         }
         if let activeVersion { writer.append(activeVersion.rawValue) }
+        if repairedGeneration > 0 { writer.append(bigEndian: repairedGeneration) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -63,6 +73,7 @@ package struct ClusterSettings: Equatable, Sendable {
             voters[store] = count
         }
         if flags & 2 != 0 { activeVersion = ClusterVersion(rawValue: try reader.readUInt8(bytes)) }
+        if flags & 4 != 0 { repairedGeneration = try reader.readUInt64(bytes) }
     }
 }
 

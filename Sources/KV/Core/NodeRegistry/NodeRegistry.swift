@@ -89,6 +89,10 @@ package struct NodeRegistry: Equatable, Sendable {
     /// Whether an operator has suspended automatic splits, and all moves that are not repairs.
     package var isBalancerPaused: Bool { settings.isBalancerPaused }
 
+    /// Routes and queues have been repaired after every recovery or restore up to this
+    /// `RangeMap.recoveryGeneration`.
+    package var repairedGeneration: UInt64 { settings.repairedGeneration }
+
     /// Describes where a node's `cluster.voters` and `cluster.replicas` differ from the numbers in
     /// force.
     package func differences(voters configured: Int, copies: Int) -> [String] {
@@ -234,6 +238,11 @@ package struct NodeRegistry: Equatable, Sendable {
             register(versions, of: node, in: epoch, at: position)
         case .finalize(let target, let node): return finalize(target, by: node, at: position)
         case .setVoters(let store, let count): return setVoters(of: store, to: count, at: position)
+        case .finishRepair(let generation):
+            guard activeVersion ?? .legacy >= .definitions else { return .malformed }
+            guard generation > repairedGeneration else { return .done }
+            settings.finishRepair(of: generation, at: position)
+            version = max(version, position)
         case .setBalancerPaused(let isPaused):
             guard isPaused != isBalancerPaused else { return .done }
             settings.setBalancerPaused(isPaused, at: position)

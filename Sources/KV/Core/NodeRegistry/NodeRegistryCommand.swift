@@ -13,6 +13,7 @@ import Base
 ///   finalize:   ... kind u8 | cluster version u8 | proposing node u64
 ///   front node: ... kind u8 | `FrontRequest` | address
 ///   set role:   ... kind u8 | node u64 | epoch u64 | role u8
+///   repaired:   ... kind u8 | generation u64
 /// ```
 package enum NodeRegistryCommand: Equatable, Sendable {
     /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
@@ -49,13 +50,15 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     case setVersions(NodeID, LivenessEpoch, VersionRange)
     /// Raises the active cluster version, if every member besides the proposer works with it.
     case finalize(ClusterVersion, by: NodeID)
+    /// Raises `NodeRegistry.repairedGeneration`. Needs `ClusterVersion.definitions`.
+    case finishRepair(generation: UInt64)
 
     package static let formatVersion: UInt8 = 1
     /// The routing key. Any key would do, because the range is never split.
     package static let key: [UInt8] = [1]
 
     private enum Kind: UInt8 {
-        case admitFront = 20, setRole
+        case admitFront = 20, setRole, finishRepair
         case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
         case setName, setVersions, finalize
     }
@@ -120,6 +123,9 @@ package enum NodeRegistryCommand: Equatable, Sendable {
             writer.append(Kind.setVoters.rawValue)
             writer.append(store.rawValue)
             writer.append(UInt8(clamping: count))
+        case .finishRepair(let generation):
+            writer.append(Kind.finishRepair.rawValue)
+            writer.append(bigEndian: generation)
         case .setBalancerPaused(let isPaused):
             writer.append(Kind.setBalancerPaused.rawValue)
             writer.append(isPaused ? 1 : 0)
@@ -176,6 +182,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
                 throw ByteShortage()
             }
             self = .setVoters(store, Int(try reader.readUInt8(bytes)))
+        case .finishRepair: self = .finishRepair(generation: try reader.readUInt64(bytes))
         case .setBalancerPaused: self = .setBalancerPaused(try reader.readUInt8(bytes) != 0)
         case .setVersions:
             let node = NodeID(try reader.readUInt64(bytes))

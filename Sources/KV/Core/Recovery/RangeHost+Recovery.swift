@@ -30,8 +30,10 @@ extension RangeHost {
             return range
         }
         let highest = (held + map.all).map { max($0.boundaryVersion, $0.leaderTerm) }.max()
+        // The range with the highest term may be the one that is lost.
+        let repaired = nodeRegistry.repairedGeneration * RecoveryLimits.termLeap
         return Coverage(
-            replicas: held, highest: highest ?? 0,
+            replicas: held, highest: max(highest ?? 0, repaired),
             isChanging: checkpointer.hasReplacements || isMovingHome)
     }
 

@@ -32,3 +32,10 @@ extension ApplyPosition {
     /// Increases with each recovery of the range. A recovery may have rolled back the log.
     package var recoveries: UInt64 { term / RecoveryLimits.termLeap }
 }
+
+extension RangeMap {
+    /// Increases with each recovery that changes any range, and with each restore.
+    package var recoveryGeneration: UInt64 {
+        (all.map(\.leaderTerm).max() ?? 0) / RecoveryLimits.termLeap
+    }
+}

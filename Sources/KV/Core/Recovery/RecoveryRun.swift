@@ -78,6 +78,7 @@ struct RecoveryRun {
         let ranges = ranges
         let still = RecoveryLimits.stableTimeouts * electionTicks
         let patience = RecoveryLimits.patienceTimeouts * electionTicks
+        let highest = coverage.highest
         let before = stuck
         stuck = [:]
         poll.orders = []
@@ -86,7 +87,9 @@ struct RecoveryRun {
             stuck[range] = (survivors, since)
             let due =
                 survivors.lacksMajorityEverywhere ? since + still : max(since, orderedAt) + patience
-            if tick >= due, let order = survivors.order { poll.orders.append(order) }
+            if tick >= due, let order = survivors.order(above: highest) {
+                poll.orders.append(order)
+            }
         }
         if !poll.orders.isEmpty {
             orderedAt = tick

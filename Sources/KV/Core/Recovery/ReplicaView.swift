@@ -119,8 +119,9 @@ package struct RangeSurvivors: Equatable {
         return views.filter { $0.contains(applied) }.max { !$0.isUpToDate(with: $1) }
     }
 
-    var order: RecoveryOrder? {
-        let term = (views.map(\.term).max() ?? 0) + RecoveryLimits.termLeap
+    /// The term leaps above those of all ranges, so that `RangeMap.recoveryGeneration` rises.
+    func order(above highest: UInt64) -> RecoveryOrder? {
+        let term = max(views.map(\.term).max() ?? 0, highest) + RecoveryLimits.termLeap
         return bestReplica.map { RecoveryOrder(bestReplica: $0, term: term) }
     }
 }

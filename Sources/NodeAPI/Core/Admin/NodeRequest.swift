@@ -52,6 +52,7 @@ package enum NodeRequest: Equatable, Sendable {
     case backup(BackupRequest)
     case connector(ConnectorRequest)
     case rebalance(RebalanceRequest)
+    case repair(RepairRequest)
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -100,6 +101,8 @@ package struct AdminSessionName: Equatable, Hashable, Sendable {
         self.tenant = tenant
         self.clientID = clientID
     }
+
+    package var inboxName: SessionName { SessionName(tenant: tenant.bytes, clientID: clientID) }
 }
 
 /// Identifies a session and the connection that it had when its address was looked up.
@@ -179,6 +182,7 @@ extension NodeRequest {
         case changeConfiguration = 100
         case connector = 110
         case rebalance = 120
+        case repair = 130
     }
 
     private var kind: Kind {
@@ -199,6 +203,7 @@ extension NodeRequest {
         case .backup: .backup
         case .connector: .connector
         case .rebalance: .rebalance
+        case .repair: .repair
         case .terminate: .terminate
         case .subscribe: .subscribe
         case .unsubscribe: .unsubscribe
@@ -259,6 +264,7 @@ extension NodeRequest {
         case .diagnostic(let request): request.encode(into: &writer)
         case .backup(let request): request.encode(into: &writer)
         case .rebalance(let request): request.encode(into: &writer)
+        case .repair(let request): request.encode(into: &writer)
         case .connector(let request): request.encode(into: &writer)
         case .session(let name): name.encode(into: &writer)
         case .connection(let name), .disconnect(let name): name.encode(into: &writer)
@@ -347,6 +353,7 @@ extension NodeRequest {
         case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
         case .backup: .backup(try BackupRequest(bytes, &reader))
         case .rebalance: .rebalance(try RebalanceRequest(bytes, &reader))
+        case .repair: .repair(try RepairRequest(bytes, &reader))
         case .connector: .connector(try ConnectorRequest(bytes, &reader))
         case .session: .session(try AdminSessionName(bytes, &reader))
         case .connection: .connection(try AdminConnectionName(bytes, &reader))

@@ -56,6 +56,7 @@ extension Worker {
         port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()
         updateDrainState()
+        reviewRepair()
         registerOwnAddress()
         registerOwnZoneAndRole()
         registerOwnVersions()

@@ -7,7 +7,7 @@ extension Worker {
     /// caught up and is in the serving majority.
     package var isReady: Bool {
         host.isReady && now < routeLease.expiresAt && draining.service == .serving
-            && !host.isCatchingUp && roleObstacle == nil
+            && !host.isCatchingUp && roleObstacle == nil && !awaitsRepair
             && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
     }
 
@@ -23,11 +23,17 @@ extension Worker {
         var obstacles: [String] = []
         if isRecovering { obstacles.append("range recovery to finish") }
         if !host.isKnown { obstacles.append("the cluster to register this node") }
-        if now >= routeLease.expiresAt { obstacles.append("a lease on the routes") }
+        if awaitsRepair {
+            obstacles.append("the repair of routes and queues after a recovery or a restore")
+        } else if now >= routeLease.expiresAt {
+            obstacles.append("a lease on the routes")
+        }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if let roleObstacle { obstacles.append(roleObstacle) }
         return obstacles
     }
+
+    private var awaitsRepair: Bool { routeLease.gate.isClosed(client.map, host.nodeRegistry) }
 
     private var roleObstacle: String? {
         guard !nodeLoad.awaitsPeerStorage else {

@@ -12,7 +12,11 @@ import KV
 /// Owned by one worker. `ParkedPublishes` bounds the bytes of the waiting publishes.
 struct RouteLease {
     /// On a node that belongs to no cluster, the lease never expires.
-    private(set) var expiresAt: Instant
+    var expiresAt: Instant { isSuspended ? .zero : validUntil }
+    private var validUntil: Instant
+    /// Whether the `RepairGate` is closed. No route counts as complete then.
+    private(set) var isSuspended = false
+    private(set) var gate = RepairGate()
     /// From this time on, a publish must not use the route cache without a check. It is
     /// `expiresAt`, or the end of the cache leases if that is earlier.
     private(set) var checkAt: Instant
@@ -39,8 +43,8 @@ struct RouteLease {
 
     init(isClustered: Bool) {
         self.isClustered = isClustered
-        expiresAt = isClustered ? .zero : .distantFuture
-        checkAt = expiresAt
+        validUntil = isClustered ? .zero : .distantFuture
+        checkAt = validUntil
     }
 
     mutating func record(_ update: LeaseUpdate) {
@@ -77,8 +81,22 @@ struct RouteLease {
             client.map[.dist].contains { !$0.hasReplica(on: node) }
             || client.queriesLeadersForRoutes && until <= readTime
         leasedUntil = queriesLeaders ? .zero : max(leasedUntil, until)
-        expiresAt = ranges == nil ? .zero : queriesLeaders ? .distantFuture : leasedUntil
+        validUntil = ranges == nil ? .zero : queriesLeaders ? .distantFuture : leasedUntil
         return queriesLeaders
+    }
+
+    /// Whether the range map has changed since the last `review`.
+    func isOutdated(_ client: RangeClient) -> Bool { mapChanges != client.mapChanges }
+
+    /// Returns whether `isSuspended` has changed. In a cluster, `review` must then follow.
+    mutating func reviewRepair(_ map: RangeMap, _ registry: NodeRegistry) -> Bool {
+        gate.review(map, registry)
+        guard isSuspended != gate.isClosed(map, registry) else { return false }
+        isSuspended.toggle()
+        // Every waiting publish is looked at again, so that no later one overtakes it.
+        mapChanges = .max
+        checkAt = expiresAt
+        return true
     }
 
     /// Records when the cache leases end, or `distantFuture` if the cache does not depend on any.
@@ -86,7 +104,7 @@ struct RouteLease {
 
     /// Whether every range that may hold routes for the message's topic is leased at `readTime`.
     func covers(_ message: borrowing Message, at readTime: Instant) -> Bool {
-        guard let ranges else { return false }
+        guard let ranges, !isSuspended else { return false }
         let tenant = [UInt8](message.tenantName)
         let key = DistKeys.exactKey(tenant: tenant, topic: [UInt8](message.topicName))
         let wildcards = DistKeys.wildcardBounds(tenant: tenant)

@@ -32,10 +32,23 @@ extension Worker {
     /// needs no lease. It queries the leaders until it again has a leased replica of every `dist`
     /// range, and caches their responses under cache leases.
     func reviewRouteLeases() {
+        if routeLease.isOutdated(client) {
+            _ = routeLease.reviewRepair(client.map, host.nodeRegistry)
+        }
         let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
         if draining.lacksRoutes, now < routeLease.expiresAt { setLacksRoutes(false) }
         reviewCacheLeases()
+        releaseLeased()
+    }
+
+    /// Called when the node registry has changed.
+    func reviewRepair() {
+        guard routeLease.reviewRepair(client.map, host.nodeRegistry) else { return }
+        if host.isClustered { reviewRouteLeases() } else { releaseLeased() }
+    }
+
+    private func releaseLeased() {
         for parked in routeLease.takeReleased(at: clock.readTime) {
             parking.remove(parked)
             var message = Message(

@@ -163,10 +163,6 @@ extension AdminHandler {
     }
 }
 
-extension AdminSessionName {
-    var inboxName: SessionName { SessionName(tenant: tenant.bytes, clientID: clientID) }
-}
-
 extension AdminSubscription {
     init(_ stored: StoredSubscription) {
         self.init(

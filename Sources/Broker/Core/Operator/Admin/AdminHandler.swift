@@ -73,6 +73,7 @@ final class AdminHandler {
         case .backup(let request): carryOut(request, ticket)
         case .rebalance(let request): worker.rebalancer.carryOut(request, ticket)
         case .connector(let request): carryOut(request, ticket)
+        case .repair(let request): carryOut(request, ticket)
         case .terminate(let name, let publishesWill):
             queryInbox(
                 .owner(name.inboxName), name,

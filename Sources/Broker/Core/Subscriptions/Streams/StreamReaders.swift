@@ -197,7 +197,8 @@ final class StreamReaders {
             else { continue }
             if let page {
                 deliver(page, subscription, session)
-            } else if InboxResult.status(of: result) == .noSession {
+            } else if InboxResult.status(of: result) == .noSession, !worker.routeLease.isSuspended {
+                // During a repair, a missing partition is about to be created again.
                 streamDeleted(subscription, session)
             } else {
                 delay(subscription, as: .failed)

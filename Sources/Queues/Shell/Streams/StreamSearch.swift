@@ -39,6 +39,9 @@ package struct StreamSearch {
         var next: UInt64 = 0
     }
 
+    /// A search of many partitions holds about as many bytes as this number of whole pages.
+    private static let pagesMax = 4
+    /// A search then returns what it has, well before its request times out.
     private static let timeMax = Duration.seconds(5)
 
     /// Whether the stream no longer has some of the requested messages.
@@ -51,34 +54,37 @@ package struct StreamSearch {
     private var deadline = Instant.zero
 
     package init(_ query: Query, in record: StoredStream, _ administration: StreamAdministration)
-        throws(SinkError)
+        throws(QueueError)
     {
         let key = record.layout.onlyKey(of: query.filter)
-        (partitions, self.query, tag) = (
-            StreamPartitions(record, administration.channel), query, key?.tag
-        )
+        partitions = StreamPartitions(record, administration.channel)
+        self.query = query
+        tag = key?.tag
         if let cursor = query.cursor { try resume(cursor) } else { try begin(only: key?.partition) }
         deadline = EventLoop.clock + Self.timeMax
     }
 
-    private mutating func begin(only partition: Int?) throws(SinkError) {
+    private mutating func begin(only partition: Int?) throws(QueueError) {
         let now = partitions.channel.wallTime
         guard
             let start = StreamStart(query.start, in: partitions.record, now: now)
                 ?? StreamStart("since=" + query.start, in: partitions.record, now: now)
         else {
-            throw SinkError(.queryInvalid, "'start' must be " + StreamStart.forms)
+            throw QueueError(.queryInvalid, "'start' must be " + StreamStart.forms)
         }
         let ends = try partitions.ends()
         guard let first = StreamCursor(partitions.record.layout, at: start, ends: ends) else {
-            throw SinkError(
+            throw QueueError(
                 .queryInvalid, "'start' names a position that the stream has not reached")
         }
         let since: UInt64 = if case .since(let time) = start { time.milliseconds } else { 0 }
         let until = query.until?.milliseconds ?? .max
-        guard since < until else { throw SinkError(.queryInvalid, "'until' must be after 'start'") }
+        guard since < until else {
+            throw QueueError(.queryInvalid, "'until' must be after 'start'")
+        }
         let found = try partitions.seek(first, filter: query.filter)
-        (times, hasGap) = (since...until - 1, found.gaps != 0)
+        times = since...until - 1
+        hasGap = found.gaps != 0
         lanes = ends.indices.map {
             Lane(span: partition ?? $0 == $0 ? found.offsets[$0]..<ends[$0] : 0..<0)
         }
@@ -93,7 +99,7 @@ package struct StreamSearch {
         return numbers.map { String($0, radix: 36) }.joined(separator: ".")
     }
 
-    private mutating func resume(_ cursor: String) throws(SinkError) {
+    private mutating func resume(_ cursor: String) throws(QueueError) {
         let numbers = cursor.split(separator: ".").compactMap { UInt64($0, radix: 36) }
         let pairs = stride(from: 1, to: numbers.count - 1, by: 2).map {
             (numbers[$0], numbers[$0 + 1])
@@ -101,14 +107,14 @@ package struct StreamSearch {
         guard numbers.first == partitions.record.number,
             pairs.count == 1 + partitions.record.partitions, pairs.allSatisfy(<=)
         else {
-            throw SinkError(.queryInvalid, "'cursor' is not one of this stream; begin without it")
+            throw QueueError(.queryInvalid, "'cursor' is not one of this stream; begin without it")
         }
         times = pairs[0].0...pairs[0].1
         lanes = pairs.dropFirst().map { Lane(span: $0..<$1) }
     }
 
     /// Returns nil at the end, and when the time is over.
-    package mutating func next() throws(SinkError) -> Found? {
+    package mutating func next() throws(QueueError) -> Found? {
         var best: (number: Int, time: WallTime)?
         for number in lanes.indices {
             while lanes[number].page.isEmpty, !lanes[number].span.isEmpty {
@@ -125,24 +131,28 @@ package struct StreamSearch {
         return lanes[number].page.removeFirst()
     }
 
-    private mutating func fill(_ number: Int) throws(SinkError) {
+    private mutating func fill(_ number: Int) throws(QueueError) {
         let span = lanes[number].span
         var read = StreamRead(
             partitions[number].session,
             offset: query.isNewestFirst ? span.upperBound : span.lowerBound)
-        (read.filter, read.tag, read.times, read.isBackward) = (
-            query.filter, tag, times, query.isNewestFirst
-        )
+        read.filter = query.filter
+        read.tag = tag
+        read.times = times
+        read.isBackward = query.isNewestFirst
         read.now = partitions.channel.messageTime
         if lanes[number].next == 0 { read.messagesMax = min(query.messagesMax, read.messagesMax) }
-        if tag == nil { read.bytesMax /= (lanes.count + 3) / 4 }
+        if tag == nil { read.bytesMax /= (lanes.count + Self.pagesMax - 1) / Self.pagesMax }
         let page = try partitions.read(read)
         hasGap = hasGap || page.hasGap
         if query.isNewestFirst {
             // A restore or recovery changes the upper bits of the offsets.
             let reached = max(page.next, span.lowerBound)
             let isTrimmed = page.isLast && span.lowerBound > 0 && reached > span.lowerBound
-            hasGap = hasGap || isTrimmed || reached >> 48 != span.upperBound >> 48
+            hasGap =
+                hasGap || isTrimmed
+                || StreamOffset.recoveries(before: reached)
+                    != StreamOffset.recoveries(before: span.upperBound)
         }
         lanes[number].page =
             page.items.filter { span.contains($0.offset) }.compactMap { offset, range in

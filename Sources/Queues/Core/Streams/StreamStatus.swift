@@ -25,7 +25,8 @@ package struct StreamStatus: Sendable {
 
     /// See `StreamPartitions.responses`.
     init(_ record: StoredStream, revision: UInt64, _ responses: [[UInt8]?]) {
-        (self.record, self.revision) = (record, revision)
+        self.record = record
+        self.revision = revision
         let states = responses.map { $0.flatMap(PartitionState.decode) }
         let isInForce = states.allSatisfy { StoredStream.isInForce($0, revision: revision) }
         state =

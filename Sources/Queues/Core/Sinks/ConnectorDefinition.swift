@@ -10,23 +10,25 @@ package enum ConnectorDefinition: Sendable {
     case sink(SinkDefinition)
     case source(SourceDefinition)
 
-    package init(_ role: StoredConnector.Role, name: String, json: [UInt8]) throws(SinkError) {
+    package init(_ role: StoredConnector.Role, name: String, json: [UInt8]) throws(QueueError) {
         do throws(DefinitionError) {
             switch role {
             case .sink: self = .sink(try SinkDefinition(name: name, json: json))
             case .source: self = .source(try SourceDefinition(name: name, json: json))
             }
         } catch {
-            throw SinkError(.definitionInvalid, error.description)
+            throw QueueError(.definitionInvalid, error.description)
         }
     }
 
-    package init(_ record: StoredConnector) throws(SinkError) {
+    package init(_ record: StoredConnector) throws(QueueError) {
         try self.init(record.role, name: record.name, json: record.definition)
     }
 
     package var sink: SinkDefinition? { if case .sink(let sink) = self { sink } else { nil } }
-    var source: SourceDefinition? { if case .source(let source) = self { source } else { nil } }
+    package var source: SourceDefinition? {
+        if case .source(let source) = self { source } else { nil }
+    }
 
     /// The protocol, the other system without secrets, and the topics that are read.
     package var outline: (kind: String, summary: String, topics: [String]) {
@@ -37,9 +39,11 @@ package enum ConnectorDefinition: Sendable {
     }
 
     /// Where the connector connects to.
-    var addresses: [RemoteAddress] { sink?.destination.addresses ?? source?.origin.addresses ?? [] }
+    package var addresses: [RemoteAddress] {
+        sink?.destination.addresses ?? source?.origin.addresses ?? []
+    }
 
-    var resendsRetained: Bool {
+    package var resendsRetained: Bool {
         if case .mqtt(let bridge)? = sink?.destination { bridge.resendsRetained } else { false }
     }
 
@@ -63,14 +67,15 @@ package enum ConnectorDefinition: Sendable {
     /// The limits of each partition.
     package var queueLimits: QueueLimits {
         guard let sink else { return QueueLimits(bytes: 0, .refuse) }
-        let standard = sink.whenFull == .dropOldest ? SinkLimits.droppingQueueBytes : 0
+        let standard = sink.whenFull == .dropOldest ? ManagementLimits.droppingQueueBytes : 0
         return QueueLimits(bytes: (sink.queueBytes ?? standard) / sink.partitions, sink.whenFull)
     }
 
-    var deadLetterLimits: QueueLimits {
+    package var deadLetterLimits: QueueLimits {
         let limit = sink?.deadLetters ?? source?.deadLetters
         return QueueLimits(
-            bytes: limit?.queueBytes ?? SinkLimits.deadLetterBytes, limit?.whenFull ?? .refuse)
+            bytes: limit?.queueBytes ?? ManagementLimits.deadLetterBytes, limit?.whenFull ?? .refuse
+        )
     }
 
     package var subscriptions: [StoredSubscription] {
@@ -79,7 +84,7 @@ package enum ConnectorDefinition: Sendable {
     }
 
     /// Why this and another definition cannot both exist, or nil if they can.
-    func conflict(with other: ConnectorDefinition) -> DefinitionError? {
+    package func conflict(with other: ConnectorDefinition) -> DefinitionError? {
         if let one = sink, let two = other.sink {
             return one.loop(through: two) ?? two.loop(through: one)
         }
@@ -90,10 +95,10 @@ package enum ConnectorDefinition: Sendable {
 
 extension QueueLimits {
     /// For an operator's change to the dead letters. The next letter restores their own limits.
-    static var unbounded: QueueLimits { QueueLimits(bytes: 0, .refuse) }
+    package static var unbounded: QueueLimits { QueueLimits(bytes: 0, .refuse) }
 
     /// The limits of a sink's queue. 0 bytes means that only the node's budget applies.
-    init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
+    package init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
         // No queue gets this long. With 0, `QUEUE_NEARLY_FULL` would be reported only once.
         self.init(
             messagesMax: .max / 2, bytesMax: UInt64(bytes),
@@ -103,7 +108,7 @@ extension QueueLimits {
 
 extension StoredSubscription {
     /// The QoS tells the publisher's worker whether the full queue holds publishers.
-    init(sinkFilter filter: String, _ whenFull: SinkDefinition.WhenFull) {
+    package init(sinkFilter filter: String, _ whenFull: SinkDefinition.WhenFull) {
         let qos: QoS = whenFull == .refuse ? .atLeastOnce : .atMostOnce
         self.init(filter: Array(filter.utf8), options: qos.rawValue)
     }

@@ -1,7 +1,7 @@
 import NodeAPI
 
-/// Why an operation on a sink, a source, a stream or one of their queues has failed.
-package struct SinkError: Error, Equatable, CustomStringConvertible {
+/// Why an operation on a definition or a managed queue has failed.
+package struct QueueError: Error, Equatable, CustomStringConvertible {
     /// The raw value is the error code of the HTTP API.
     package enum Kind: String, Sendable {
         case unavailable, notFound, definitionInvalid, conditionFailed, notFinalized, notEmpty
@@ -18,10 +18,18 @@ package struct SinkError: Error, Equatable, CustomStringConvertible {
         self.description = description
     }
 
-    static let lost = SinkError(.conflict, "the queue has a new reader or was deleted; retry")
+    package static let lost = QueueError(
+        .conflict, "the queue has a new reader or was deleted; retry")
+
+    package static func notInForce(_ subject: String) -> QueueError {
+        QueueError(
+            .unknown,
+            "the change of \(subject) is stored, but not yet in force on every queue; see "
+                + "`apus ctl cluster status`, and repeat the request to wait for it")
+    }
 
     /// The error for a response that is not the expected one.
-    init(_ response: AdminResponse) {
+    package init(_ response: AdminResponse) {
         if response == .refused(.tooLarge) {
             self.init(.quotaExceeded, "a message exceeds 64 MiB; discard it with `sinks skip`")
         } else if response == .refused(.stopped) {

@@ -28,6 +28,7 @@ package struct DelayedMessages {
         package var next: ID?
     }
 
+    /// A list shows only the start of each payload, so that a page stays small.
     private static let payloadBytesMax = 4_096
 
     private let tenant: TenantName
@@ -36,25 +37,24 @@ package struct DelayedMessages {
     package static func run<Value: Sendable>(
         of tenant: TenantName, on gateway: AdminGateway,
         _ body: @escaping @Sendable (DelayedMessages) throws -> Value
-    ) async throws(SinkError) -> Value {
+    ) async throws(QueueError) -> Value {
         try await NodeChannel.run(on: gateway) {
             try $0.require(.budgets, for: "delayed messages")
             return try body(DelayedMessages(tenant: tenant, channel: $0))
         }
     }
 
-    private subscript(shard: Int) -> SinkQueue {
-        SinkQueue(
+    private subscript(shard: Int) -> ManagedQueue {
+        ManagedQueue(
             AdminSessionName(
                 tenant: tenant, clientID: DelayedShards.name(shard, of: tenant.bytes).clientID),
             channel)
     }
 
     /// In the order in which they are due. A page may be empty although more follows.
-    package func list(topic: [UInt8]?, from start: ID?, limit: Int) throws(SinkError) -> Page {
-        let (hash, first) = (
-            topic.map(DelayedShards.hash), start?.inShard ?? DelayedID(dueAt: 0, number: 0)
-        )
+    package func list(topic: [UInt8]?, from start: ID?, limit: Int) throws(QueueError) -> Page {
+        let hash = topic.map(DelayedShards.hash)
+        let first = start?.inShard ?? DelayedID(dueAt: 0, number: 0)
         let offset = Int64(channel.wallTime.milliseconds) - Int64(channel.messageTime.milliseconds)
         var result = Page()
         for shard in hash.map({ [DelayedShards.shard(of: $0)] }) ?? Array(0..<DelayedShards.count) {
@@ -62,7 +62,7 @@ package struct DelayedMessages {
                 dueAt: first.dueAt, number: first.number + (shard < start?.shard ?? 0 ? 1 : 0))
             let query = DelayedQuery(self[shard].session, from: own, limit: limit, topicHash: hash)
             guard let page = DelayedPage.decode(try self[shard].query(.delayed(query))) else {
-                throw SinkError(.refused(.busy))
+                throw QueueError(.refused(.busy))
             }
             result.total += page.total
             if let next = page.next.map({ ID(inShard: $0, shard: shard) }) {
@@ -91,14 +91,13 @@ package struct DelayedMessages {
         guard var message = record.withRawSpan({ AdminMessage(record: $0) }) else { return nil }
         let size = message.payload.count
         // Its expiry has not begun.
-        (message.payload, message.expirySeconds) = (
-            Array(message.payload.prefix(payloadBytesMax)), nil
-        )
+        message.payload = Array(message.payload.prefix(payloadBytesMax))
+        message.expirySeconds = nil
         return AdminQueuedMessage(message: message, payloadBytes: size)
     }
 
     /// Returns how many of them were still waiting.
-    package func cancel(_ ids: [ID]) throws(SinkError) -> Int {
+    package func cancel(_ ids: [ID]) throws(QueueError) -> Int {
         var count = 0
         for (shard, part) in Dictionary(grouping: ids, by: \.shard) {
             let result = try self[shard].propose(
@@ -109,9 +108,10 @@ package struct DelayedMessages {
     }
 
     /// Cancels the messages of a topic, or all, for as long as a request may take.
-    package func cancel(topic: [UInt8]?) throws(SinkError) -> (count: Int, isComplete: Bool) {
-        let deadline = EventLoop.clock + SinkLimits.requestTime
-        var (count, next) = (0, ID?.none)
+    package func cancel(topic: [UInt8]?) throws(QueueError) -> (count: Int, isComplete: Bool) {
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        var count = 0
+        var next = ID?.none
         repeat {
             let page = try list(topic: topic, from: next, limit: .max)
             count += try cancel(page.items.map(\.id))

@@ -5,6 +5,7 @@ import KV
 import MQTT
 import NodeAPI
 import Policy
+import Queues
 import Sinks
 
 /// Fills one partition of a sink from a stream, as a worker does for a persistent reader. The
@@ -19,6 +20,9 @@ final class StreamFeeder {
     }
 
     private static let subscription = StoredSubscription(filter: Array("$stream".utf8), options: 1)
+    /// It fills the queue to a half, with pages of a quarter. The last page thus always fits.
+    static let fillDivisor: UInt64 = 2
+    private static let pageDivisor: UInt64 = 4
     /// The pause at the end of the stream, and while the queue is long.
     private static let pollInterval = Duration.milliseconds(100)
 
@@ -30,7 +34,8 @@ final class StreamFeeder {
     private(set) var failure: ConnectorFailure?
 
     init(_ run: PartitionRun, _ sink: SinkDefinition) {
-        (self.run, self.sink) = (run, sink)
+        self.run = run
+        self.sink = sink
         filters = sink.source?.isFiltered == true ? sink.topics.map { Array($0.utf8) } : []
     }
 
@@ -38,12 +43,12 @@ final class StreamFeeder {
     static func cursor(
         for sink: SinkDefinition, in configuration: StoredConfiguration, _ channel: NodeChannel
     )
-        throws(SinkError) -> (StoredStream, StreamCursor)
+        throws(QueueError) -> (StoredStream, StreamCursor)
     {
         let name = sink.source?.stream ?? ""
         guard let record = configuration.stream(name, in: sink.tenant)?.record, !record.isDeleted
         else {
-            throw SinkError(
+            throw QueueError(
                 .definitionInvalid,
                 "from.stream: tenant '\(sink.tenant)' has no stream '\(name)'; create it first")
         }
@@ -51,15 +56,15 @@ final class StreamFeeder {
             let cursor = StreamCursor(
                 record.layout, at: start, ends: try StreamPartitions(record, channel).ends())
         else {
-            throw SinkError(
+            throw QueueError(
                 .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
         }
         return (record, cursor)
     }
 
     /// Stores the first cursor of a queue, and returns its current one.
-    static func open(_ sink: SinkDefinition, _ queue: SinkQueue, _ epoch: OwnerEpoch)
-        throws(SinkError) -> (StoredStream, StreamCursor)
+    static func open(_ sink: SinkDefinition, _ queue: ManagedQueue, _ epoch: OwnerEpoch)
+        throws(QueueError) -> (StoredStream, StreamCursor)
     {
         let (record, cursor) = try cursor(
             for: sink, in: queue.channel.currentConfiguration(), queue.channel)
@@ -67,10 +72,10 @@ final class StreamFeeder {
     }
 
     private static func propose(
-        _ action: FeedCommand.Action, _ cursor: StreamCursor, _ queue: SinkQueue,
+        _ action: FeedCommand.Action, _ cursor: StreamCursor, _ queue: ManagedQueue,
         _ epoch: OwnerEpoch
     )
-        throws(SinkError) -> StreamCursor
+        throws(QueueError) -> StreamCursor
     {
         let command = FeedCommand(queue.session, epoch, StoredReplay(subscription, cursor), action)
         guard let result = FeedResult.decode(try queue.propose(.feed(command))) else { throw .lost }
@@ -83,14 +88,19 @@ final class StreamFeeder {
         guard EventLoop.clock >= due else { return due }
         do {
             var current = if let known = state.take() { known } else { try begin() }
-            let (queue, limit) = (try run.queue.summary(), run.definition.queueLimits.bytesMax &- 1)
+            let queue = try run.queue.summary()
+            let limit = run.definition.queueLimits.bytesMax &- 1
             let messagesMax = max(UInt64(StreamLimits.fedMessages), UInt64(searchWindow.messages))
-            let bytesMax = min(max(StreamLimits.fedBytes, UInt64(searchWindow.bytes)), limit / 2)
+            let bytesMax = min(
+                max(StreamLimits.fedBytes, UInt64(searchWindow.bytes)), limit / Self.fillDivisor)
             let hasRoom = queue.queuedMessages < messagesMax && queue.queuedBytes < bytesMax
             if hasRoom {
-                try feed(&current, bytesMax: Int(min(limit / 4, UInt64(StreamLimits.pageBytes))))
+                try feed(
+                    &current,
+                    bytesMax: Int(min(limit / Self.pageDivisor, UInt64(StreamLimits.pageBytes))))
             }
-            (state, failure) = (current, nil)
+            state = current
+            failure = nil
             return hasRoom ? due : EventLoop.clock + Self.pollInterval
         } catch {
             failure = ConnectorFailure(
@@ -101,7 +111,7 @@ final class StreamFeeder {
         }
     }
 
-    private func begin() throws(SinkError) -> State {
+    private func begin() throws(QueueError) -> State {
         let (record, cursor) = try Self.open(sink, run.queue, run.epoch)
         let reader = StreamReader(
             cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : []
@@ -112,16 +122,18 @@ final class StreamFeeder {
             partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor)
     }
 
-    private func feed(_ state: inout State, bytesMax: Int) throws(SinkError) {
+    private func feed(_ state: inout State, bytesMax: Int) throws(QueueError) {
         guard var read = state.reader.nextRead(now: run.channel.messageTime) else {
             for partition in state.reader.partitions { state.reader.resume(partition) }
-            return due = EventLoop.clock + Self.pollInterval
+            due = EventLoop.clock + Self.pollInterval
+            return
         }
         read.bytesMax = bytesMax
         let receiver = InsertCommand.Receiver(
             clientID: run.queue.name.clientID, incarnation: run.incarnation,
             options: DeliveryOptions(qos: 1))
-        let (terms, origin) = (InsertTerms(limits: run.definition.queueLimits), run.record.origin)
+        let terms = InsertTerms(limits: run.definition.queueLimits)
+        let origin = run.record.origin
         var messages: [InsertCommand.Message] = []
         let page = try state.partitions.read(read)
         let isNewGap = state.reader.receive(page) { item in
@@ -147,7 +159,9 @@ final class StreamFeeder {
 
     /// A gap counts as one message if it is not known how many were for this sink.
     private func countGap(from start: UInt64, to end: UInt64) {
-        let isKnown = filters.isEmpty && start > 0 && start < end && start >> 48 == end >> 48
+        let isKnown =
+            filters.isEmpty && start > 0 && start < end
+            && StreamOffset.recoveries(before: start) == StreamOffset.recoveries(before: end)
         var counts = SinkCounts()
         counts.expired = isKnown ? Int(end - start) : 1
         run.monitor.add(counts)

@@ -10,12 +10,18 @@ package struct StreamSeries: Sendable {
         package fileprivate(set) var sum = 0.0
 
         fileprivate mutating func add(_ value: Double) {
-            (count, minimum, maximum) = (count + 1, min(minimum, value), max(maximum, value))
+            count += 1
+            minimum = min(minimum, value)
+            maximum = max(maximum, value)
             sum = min(max(sum + value, -.greatestFiniteMagnitude), .greatestFiniteMagnitude)
         }
     }
 
     package static let stepsMax: UInt64 = 1_000
+    /// About as many points as a chart can show.
+    private static let defaultSteps: UInt64 = 300
+    /// The steps that are easy to read on a time axis.
+    private static let roundSeconds: [UInt64] = [1, 5, 15, 60, 300, 900, 3_600, 21_600, 86_400]
 
     /// Milliseconds.
     package let step: UInt64
@@ -24,8 +30,8 @@ package struct StreamSeries: Sendable {
     /// Without `step`, the times get at most 300 round steps. Returns nil if `step` is too short.
     package init?(_ times: ClosedRange<UInt64>, step: UInt64?) {
         let span = times.upperBound - times.lowerBound
-        let seconds: [UInt64] = [1, 5, 15, 60, 300, 900, 3_600, 21_600, 86_400]
-        self.step = step ?? seconds.map { $0 * 1_000 }.first { span / $0 < 300 } ?? span / 299
+        let round = Self.roundSeconds.map { $0 * 1_000 }.first { span / $0 < Self.defaultSteps }
+        self.step = step ?? round ?? span / (Self.defaultSteps - 1)
         guard self.step > 0, span / self.step < Self.stepsMax else { return nil }
     }
 

@@ -11,13 +11,13 @@ import Policy
 /// definition, a `DefinitionSupervisor` completes the change.
 package struct StreamAdministration {
     let channel: NodeChannel
-    private let deadline = EventLoop.clock + SinkLimits.operationTime
+    private let deadline = EventLoop.clock + ManagementLimits.operationTime
 
     init(channel: NodeChannel) { self.channel = channel }
 
     package static func run<Value: Sendable>(
         on gateway: AdminGateway, _ body: @escaping @Sendable (StreamAdministration) throws -> Value
-    ) async throws(SinkError) -> Value {
+    ) async throws(QueueError) -> Value {
         try await NodeChannel.run(on: gateway) { try body(StreamAdministration(channel: $0)) }
     }
 
@@ -28,18 +28,22 @@ package struct StreamAdministration {
     }
 
     /// Returns when the stream's routes hold on every node.
-    package func put(_ wanted: StoredStream, if condition: StoredChange.Condition) throws(SinkError)
+    package func put(_ wanted: StoredStream, if condition: StoredChange.Condition)
+        throws(QueueError)
         -> (status: StreamStatus, isNew: Bool)
     {
         try channel.require(.budgets, for: "streams")
         let response = channel.ask(StreamPartitions(wanted, channel)[0].request(.streamBudget))
         guard let budget = response.bytes.flatMap({ Int(String(decoding: $0, as: UTF8.self)) })
-        else { throw SinkError(response) }
+        else { throw QueueError(response) }
         let quota = StreamQuota(
             clusterBytes: budget,
             tenantBytes: channel.configuration.tenants.settings(for: wanted.tenant).totalStreamBytes
         )
-        let (old, new, revision) = try update(wanted, if: condition) { old, all throws(SinkError) in
+        let (old, new, revision) = try channel.update(
+            wanted.key, wanted.subject, if: condition, until: deadline
+        ) {
+            (old: StoredStream?, all) throws(QueueError) in
             var new = wanted
             new.number = old?.number ?? wanted.number
             new.createdAt = old?.createdAt ?? channel.wallTime
@@ -53,10 +57,12 @@ package struct StreamAdministration {
         } catch {
             var undone = old ?? new
             undone.isDeleted = old == nil
-            if let next = try channel.put(undone, replacing: revision) { try enforce(undone, next) }
+            if let next = try channel.put(undone, replacing: revision) {
+                try channel.enforce((undone, next), until: deadline)
+            }
             throw error
         }
-        try enforce(new, revision)
+        try channel.enforce((new, revision), until: deadline)
         return (
             StreamStatus(
                 new, revision: revision, StreamPartitions.responses(of: [new], channel)[0]),
@@ -65,19 +71,15 @@ package struct StreamAdministration {
     }
 
     package func delete(_ record: StoredStream, if condition: StoredChange.Condition)
-        throws(SinkError)
+        throws(QueueError)
     {
-        let (_, tombstone, revision) = try update(record, if: condition) {
-            old, _ throws(SinkError) in
-            guard var old else { throw SinkError(.notFound, "\(record.subject) not found") }
-            old.isDeleted = true
-            return old
+        try channel.delete(record.key, record.subject, if: condition, until: deadline) {
+            (_: StoredStream) in
         }
-        try enforce(tombstone, revision)
     }
 
     /// Trims each partition up to its first message of that time, or completely.
-    package func purge(_ record: StoredStream, before time: WallTime?) throws(SinkError) {
+    package func purge(_ record: StoredStream, before time: WallTime?) throws(QueueError) {
         let partitions = StreamPartitions(record, channel)
         guard
             let cursor = StreamCursor(
@@ -88,32 +90,6 @@ package struct StreamAdministration {
             try partitions[number].propose(
                 .purgeStream(
                     PurgeStreamCommand(partitions[number].session, before: offset, wall: wall)))
-        }
-    }
-
-    private func update(
-        _ subject: StoredStream, if condition: StoredChange.Condition,
-        _ change: (StoredStream?, StoredConfiguration) throws(SinkError) -> StoredStream
-    ) throws(SinkError) -> (old: StoredStream?, new: StoredStream, revision: UInt64) {
-        try channel.update(subject.key, subject.subject, if: condition, until: deadline, change)
-    }
-
-    private func enforce(_ record: StoredStream, _ revision: UInt64) throws(SinkError) {
-        while !StreamPartitions(record, channel).reconcile(revision: revision) {
-            guard
-                record.isDeleted
-                    || channel.configuration.snapshot.stream(record.name, in: record.tenant)?.record
-                        .number == record.number
-            else { throw SinkError(.conflict, "\(record.subject) was deleted meanwhile") }
-            guard EventLoop.clock < deadline, !channel.isClosed else {
-                throw SinkError(
-                    .unknown,
-                    "the change of \(record.subject) is stored, but not yet in force on every "
-                        + "partition; see `apus ctl cluster status`, and repeat the "
-                        + "request to wait for it"
-                )
-            }
-            ThreadPause.wait(for: .milliseconds(10))
         }
     }
 }

@@ -7,28 +7,39 @@ import Sinks
 
 /// Conversions to and from the broker's forms of a message.
 extension SinkMessage {
+    /// A publish time may be this far ahead merely because the clocks of nodes differ.
+    private static let clockErrorSeconds: UInt64 = 60
+
     /// Returns nil if the bytes are not a message record. `expiry` counts from `id.time`.
-    init?(record: RawSpan) {
+    package init?(record: RawSpan) {
         guard let view = try? MessageRecordView.decode(record) else { return nil }
         self.init(topic: record.array(view.topic), payload: record.array(view.payload))
         clientID = Self.shown(publisher: record.array(view.clientID))
         if !view.properties.isEmpty { properties = record.array(view.properties) }
-        (time, expiry) = (view.fields.publishedAt, view.fields.expirySeconds)
-        (qos, retain, wallOffset) = (view.fields.qos, view.fields.retain, view.fields.wallOffset)
+        time = view.fields.publishedAt
+        expiry = view.fields.expirySeconds
+        qos = view.fields.qos
+        retain = view.fields.retain
+        wallOffset = view.fields.wallOffset
     }
 
-    init(_ message: AdminMessage) {
+    package init(_ message: AdminMessage) {
         self.init(topic: message.topic, payload: message.payload)
-        (clientID, properties) = (message.publisher, message.properties.encoded)
-        (time, expiry) = (WallTime(milliseconds: message.publishedAt), message.expirySeconds)
-        (qos, retain) = (message.qos, message.retain)
+        clientID = message.publisher
+        properties = message.properties.encoded
+        time = WallTime(milliseconds: message.publishedAt)
+        expiry = message.expirySeconds
+        qos = message.qos
+        retain = message.retain
     }
 
     /// Has only the start of the payload.
-    init(_ preview: MessagePreview) {
+    package init(_ preview: MessagePreview) {
         self.init(topic: preview.topic, payload: preview.payload)
-        (clientID, properties) = (Self.shown(publisher: preview.publisher), preview.properties)
-        (time, retain) = (WallTime(milliseconds: preview.publishedAt), preview.retain)
+        clientID = Self.shown(publisher: preview.publisher)
+        properties = preview.properties
+        time = WallTime(milliseconds: preview.publishedAt)
+        retain = preview.retain
     }
 
     /// A sink's origin becomes `$sink/NAME`.
@@ -40,18 +51,22 @@ extension SinkMessage {
     }
 
     /// Corrects a time that an earlier release has stamped with a cluster time far in the future.
-    mutating func correctFutureTime(wallTime: WallTime, clusterTime: WallTime) {
-        guard wallOffset == 0, id.time > wallTime.advanced(bySeconds: 60), clusterTime > wallTime
+    package mutating func correctFutureTime(wallTime: WallTime, clusterTime: WallTime) {
+        guard wallOffset == 0, id.time > wallTime.advanced(bySeconds: Self.clockErrorSeconds),
+            clusterTime > wallTime
         else { return }
         wallOffset = wallTime.lead(over: clusterTime) / 1_000 * 1_000
     }
 
     package var byteCount: Int { topic.count + properties.count + payload.count }
 
-    func record(of tenant: TenantName) -> [UInt8] {
+    package func record(of tenant: TenantName) -> [UInt8] {
         // A record that a source has rejected may have names of any length.
-        let (topic, clientID) = (Array(topic.prefix(0xFFFF)), Array(clientID.prefix(0xFFFF)))
-        let (tenant, properties, payload) = (tenant.bytes, properties, payload)
+        let topic = Array(topic.prefix(0xFFFF))
+        let clientID = Array(clientID.prefix(0xFFFF))
+        let tenant = tenant.bytes
+        let properties = properties
+        let payload = payload
         let encoding = MessageRecordEncoding(
             MessageRecordFields(
                 qos: qos, retain: retain, expirySeconds: expiry, publishedAt: id.time,

@@ -14,9 +14,8 @@ package struct StreamQuota {
 
     /// Throws unless `new` may replace `old` beside the other records of `all`.
     package func check(_ new: StoredStream, replacing old: StoredStream?, among all: [StoredStream])
-        throws(SinkError)
+        throws(QueueError)
     {
-        if let old { try Self.checkFixedFields(new, old) }
         guard new.bytes > old?.bytes ?? 0 else { return }
         let cluster = all.filter { $0.key != new.key && !$0.isDeleted }
         let own = cluster.filter { $0.tenant == new.tenant }
@@ -25,8 +24,9 @@ package struct StreamQuota {
         ] {
             let left = max(others.reduce(bytes) { $0 - $1.bytes }, 0)
             guard bytes > 0, new.bytes > left else { continue }
-            let shown = left < 1 << 20 ? left : left - left % (1 << 20)
-            throw SinkError(
+            let mebibyte = 1 << 20
+            let shown = left < mebibyte ? left : left - left % mebibyte
+            throw QueueError(
                 .quotaExceeded,
                 "keep.bytes is \(Units.text(bytes: new.bytes)), but \(option) leaves only "
                     + "\(Units.text(bytes: shown)); lower the first, or raise the second"
@@ -37,23 +37,9 @@ package struct StreamQuota {
             (cluster, StoredStream.clusterPartitionsMax, "cluster"),
         ]
         where others.reduce(new.partitions, { $0 + $1.partitions }) > most {
-            throw SinkError(
+            throw QueueError(
                 .quotaExceeded,
                 "the streams of the \(owner) would have more than \(most) partitions; use fewer")
         }
-    }
-
-    private static func checkFixedFields(_ new: StoredStream, _ old: StoredStream) throws(SinkError)
-    {
-        guard !old.isDeleted else {
-            throw SinkError(.conflict, "\(old.subject) is being deleted; retry when it is gone")
-        }
-        guard new.keyLevel != old.keyLevel || new.partitions != old.partitions else { return }
-        let field =
-            new.keyLevel != old.keyLevel
-            ? "key is \(old.keyText)" : "partitions is \(old.partitions)"
-        throw SinkError(
-            .definitionInvalid, "\(field), and cannot be changed; keep it, or create another stream"
-        )
     }
 }

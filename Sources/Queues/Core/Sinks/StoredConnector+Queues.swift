@@ -4,7 +4,7 @@ import Policy
 
 /// The names of the queues of a sink or source.
 extension StoredConnector {
-    var origin: [UInt8] { SinkQueueID.origin(name: name, number: number) }
+    package var origin: [UInt8] { SinkQueueID.origin(name: name, number: number) }
 
     package var queues: [AdminSessionName] {
         (0..<partitions).map {
@@ -22,11 +22,10 @@ extension StoredConnector {
     }
 
     /// The client ID with which it publishes.
-    var publisher: [UInt8] { role == .sink ? origin : Array("$source/\(name)".utf8) }
+    package var publisher: [UInt8] { role == .sink ? origin : Array("$source/\(name)".utf8) }
 
     /// The publisher in the dead letters of what it has received.
-    var inboundPublisher: [UInt8] { Array("$\(role)/\(name)".utf8) }
+    package var inboundPublisher: [UInt8] { Array("$\(role)/\(name)".utf8) }
 
-    /// Names it in errors and in the log.
     package var subject: String { "\(role) '\(name)'" }
 }

@@ -1,0 +1,23 @@
+import Base
+import KV
+
+/// Decides whether publishes must wait, because a recovery or a restore may have left a stored
+/// subscription without its route, or a definition without its queues.
+///
+/// Owned by one worker. The gate closes when the terms of the ranges show a recovery, and opens
+/// when the node registry says that it has been repaired.
+struct RepairGate {
+    /// Recoveries up to this generation came before `ClusterVersion.definitions`. They are repaired
+    /// once the upgrade is finalized, while the node goes on serving.
+    private var tolerated: UInt64 = 0
+
+    mutating func review(_ map: RangeMap, _ registry: NodeRegistry) {
+        guard let version = registry.activeVersion, version < .definitions else { return }
+        tolerated = map.recoveryGeneration
+    }
+
+    func isClosed(_ map: RangeMap, _ registry: NodeRegistry) -> Bool {
+        registry.activeVersion ?? .definitions >= .definitions
+            && map.recoveryGeneration > max(registry.repairedGeneration, tolerated)
+    }
+}

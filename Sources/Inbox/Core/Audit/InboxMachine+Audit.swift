@@ -1,0 +1,82 @@
+import Base
+import KV
+import MQTT
+
+/// Applies an `AuditCommand`. It takes whole buckets, so all replicas stop at the same record.
+extension InboxMachine {
+    /// What one renewed route or listed queue adds to a scan's cost, in records that are only read.
+    private static var auditedItemCost: Int { 4 }
+
+    func audit(_ command: AuditCommand, _ output: MachineOutput) {
+        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        let end = endBucket.map(Int.init) ?? BucketHeads.bucketCount
+        var page = AuditPage(next: command)
+        page.next.settled = firstBucketWithIntents(
+            from: command.settled, to: min(command.visited, end))
+        if page.next.settled == command.visited { visit(&page, end: end, output) }
+        if command.mode != .afterRecovery { page.next.settled = page.next.visited }
+        output.result.append(status: .ok)
+        page.encode(into: &output.result)
+    }
+
+    /// Returns `end` if there is none.
+    private func firstBucketWithIntents(from start: Int, to end: Int) -> Int {
+        var from = start
+        while from < end, let bucket = sessions.firstOccupiedBucket(from: from), bucket < end {
+            var hasIntents = false
+            sessions.forEach(inBucket: bucket) {
+                if sessions[$0].pointee.extras?.intents.isEmpty == false { hasIntents = true }
+            }
+            if hasIntents { return bucket }
+            from = bucket + 1
+        }
+        return end
+    }
+
+    private func visit(_ page: inout AuditPage, end: Int, _ output: MachineOutput) {
+        var cost = 0
+        while cost < InboxLimits.listScanMax, page.next.visited < end {
+            guard let bucket = sessions.firstOccupiedBucket(from: page.next.visited) else {
+                page.next.visited = end
+                return
+            }
+            var records: [Int32] = []
+            sessions.forEach(inBucket: bucket) { records.append($0) }
+            var queues: [AuditPage.Queue] = []
+            for index in records {
+                if let queue = auditedQueue(index) { queues.append(queue) }
+                if page.next.mode != .routine { forgetRevision(of: index, output) }
+                guard page.next.mode == .afterRecovery else { continue }
+                cost += Int(sessions[index].pointee.subscriptionCount) * Self.auditedItemCost
+                renewRoutes(of: index, output)
+            }
+            // The order within a bucket differs between replicas, and the result must not.
+            page.queues += queues.sorted {
+                InboxKeys.sessionPrefix($0.name).lexicographicallyPrecedes(
+                    InboxKeys.sessionPrefix($1.name))
+            }
+            cost += records.count + queues.count * Self.auditedItemCost
+            page.next.visited = bucket + 1
+        }
+    }
+
+    private func auditedQueue(_ index: Int32) -> AuditPage.Queue? {
+        let session = sessions[index]
+        let isDeleted: Bool? =
+            switch QueueRole(session.pointee.bytes.clientID) {
+            // The subscription of an embedding program has no definition, and expires instead.
+            case .sink:
+                session.pointee.kind == .stored && session.pointee.expirySeconds == .max
+                    ? false : nil
+            case .stream: session.pointee.extras?.stream?.isDeleted
+            case .group: session.pointee.declaration == nil ? nil : false
+            case .client, .delayed, .apiPublisher: nil
+            }
+        return isDeleted.map { AuditPage.Queue(name: name(index), isDeleted: $0) }
+    }
+
+    private func forgetRevision(of index: Int32, _ output: MachineOutput) {
+        forgetStreamGeneration(of: index, output)
+        forgetDeclarationRevision(of: index, output)
+    }
+}

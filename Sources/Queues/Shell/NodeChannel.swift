@@ -1,0 +1,209 @@
+import Base
+import EventLoops
+import NodeAPI
+import NodeServices
+import Policy
+
+/// One thread's connection to a worker of this node: requests in order, their responses, and the
+/// entries of the one queue that it is attached to.
+///
+/// One thread uses it at a time, and any thread may cancel it. That thread bounds its requests.
+package final class NodeChannel: Sendable {
+    private struct Mail {
+        var lastNumber: UInt32 = 0
+        /// The responses that are expected. Each is empty until it arrives.
+        var responses: [UInt32: [UInt8]] = [:]
+        var pushes: [[UInt8]] = []
+        /// The numbers of the current batch of publishes, and how many have no response yet.
+        var batch: ClosedRange<UInt32>?
+        var openPublishes = 0
+
+        /// Returns whether to wake the thread. Of a batch, only the last response does that.
+        mutating func receive(_ bytes: [UInt8], for number: UInt32) -> Bool {
+            guard responses[number]?.isEmpty == true else { return false }
+            responses[number] = bytes
+            guard batch?.contains(number) == true else { return true }
+            openPublishes -= 1
+            return openPublishes <= 0
+        }
+    }
+
+    package let address: WorkerAddress
+    package let configuration: ConfigurationStore
+    /// Signalled for everything that arrives.
+    package let wakeup: Wakeup
+    package let cancellation = Cancellation()
+    private let gateway: ConnectorGateway
+    private let clock: NodeClock
+    private let id: UInt32
+    private let mail: Guarded<Mail>
+
+    package init(_ node: AdminGateway) throws(QueueError) {
+        let (mail, wakeup) = (Guarded(Mail()), Wakeup())
+        let opened = node.connectors.open { number, bytes in
+            let isExpected = mail.withLock { mail in
+                if number == 0 {
+                    mail.pushes.append(bytes)
+                    return true
+                }
+                return mail.receive(bytes, for: number)
+            }
+            if isExpected { wakeup.signal() }
+        }
+        guard let opened else { throw QueueError(.refused(.stopped)) }
+        (id, address) = (opened.0, opened.1)
+        (gateway, configuration) = (node.connectors, node.configuration)
+        (self.mail, self.wakeup) = (mail, wakeup)
+        clock = node.clock ?? NodeClock(Clocks.wall, at: EventLoop.clock)
+    }
+
+    deinit { gateway.close(id) }
+
+    /// Runs blocking work on a thread of its own.
+    package static func run<Value: Sendable>(
+        on gateway: AdminGateway, _ body: @escaping @Sendable (NodeChannel) throws -> Value
+    ) async throws(QueueError) -> Value {
+        let channel = try NodeChannel(gateway)
+        let result: Result<Value, any Error> = await withCheckedContinuation { continuation in
+            let hasStarted = DetachedThread.start(name: "apus-sinks") {
+                continuation.resume(returning: Result { try body(channel) })
+            }
+            if !hasStarted { continuation.resume(returning: .failure(QueueError(.refused(.busy)))) }
+        }
+        return try result.mapError { $0 as? QueueError ?? QueueError(.unavailable, "\($0)") }.get()
+    }
+
+    package var wallTime: WallTime { clock.plausible(Clocks.wall, at: EventLoop.clock) }
+    package var messageTime: WallTime { clock.messageTime(at: EventLoop.clock) }
+
+    /// The connection token with which this channel attaches to a queue.
+    package var token: UInt64 { ConnectorTicket.make(channel: id, number: 0) }
+
+    /// Whether the channel was cancelled, or the node has stopped. Waiting then ends.
+    package var isClosed: Bool { cancellation.isCancelled || !gateway.isConnected }
+
+    package func cancel() {
+        cancellation.cancel()
+        wakeup.signal()
+    }
+
+    package func takePushes() -> [[UInt8]] { mail.withLock { exchange(&$0.pushes, with: []) } }
+
+    // MARK: Requests
+
+    /// Sends a request, to another node if `target` is on one. Returns the number of its response,
+    /// which must be taken if it is expected.
+    @discardableResult
+    package func send(
+        _ request: NodeRequest, to target: WorkerAddress? = nil, isExpected: Bool = true
+    )
+        -> UInt32
+    {
+        let number = mail.withLock { mail in
+            mail.lastNumber = max(mail.lastNumber &+ 1, 1)
+            if isExpected { mail.responses[mail.lastNumber] = [] }
+            if case .publish = request {
+                mail.batch = min(mail.batch?.lowerBound ?? .max, mail.lastNumber)...mail.lastNumber
+                mail.openPublishes += 1
+            }
+            return mail.lastNumber
+        }
+        let envelope = request.envelope(
+            ticket: ConnectorTicket.make(channel: id, number: number),
+            to: target.flatMap { $0.node == address.node ? nil : $0 } ?? address)
+        if let failure = gateway.post(envelope, on: id), isExpected {
+            mail.withLock { _ = $0.receive(AdminResponse.refused(failure).encoded, for: number) }
+            wakeup.signal()
+        }
+        return number
+    }
+
+    /// Whether the cluster is known to work with an earlier version.
+    package func lacks(_ version: ClusterVersion) -> Bool {
+        if case .versions(let versions) = ask(.versions) {
+            versions.active < version
+        } else {
+            false
+        }
+    }
+
+    package func require(_ version: ClusterVersion, for feature: String) throws(QueueError) {
+        if lacks(version) {
+            throw QueueError(
+                .notFinalized,
+                "\(feature) need cluster version \(version.rawValue); "
+                    + "upgrade every node, then run `apus ctl cluster finalize`")
+        }
+    }
+
+    /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
+    package func beginBatch() {
+        mail.withLock { mail in
+            mail.lastNumber |= ConnectorTicket.batchMask
+            (mail.batch, mail.openPublishes) = (nil, 0)
+        }
+    }
+
+    /// Returns the response if it has arrived.
+    package func take(_ number: UInt32) -> AdminResponse? {
+        let bytes = mail.withLock { mail in
+            mail.responses[number]?.isEmpty == false
+                ? mail.responses.removeValue(forKey: number) : nil
+        }
+        return bytes.map { AdminResponse.decode($0) ?? .refused(.malformed) }
+    }
+
+    /// Waits for a response, which is `unknown` after the deadline.
+    package func wait(for number: UInt32, until deadline: Instant) -> AdminResponse {
+        while true {
+            let (seen, now) = (wakeup.count, EventLoop.clock)
+            if let response = take(number) { return response }
+            guard now < deadline, !isClosed else {
+                forget(number)
+                return .refused(isClosed ? .stopped : .unknown)
+            }
+            wakeup.wait(after: seen, until: min(deadline, now + ManagementLimits.waitSlice))
+        }
+    }
+
+    /// Waits for several responses, with one timeout for all.
+    package func wait(for numbers: [UInt32?]) -> [AdminResponse?] {
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        return numbers.map { $0.map { wait(for: $0, until: deadline) } }
+    }
+
+    package func ask(_ request: NodeRequest, within span: Duration = ManagementLimits.requestTime)
+        -> AdminResponse
+    {
+        wait(for: send(request), until: EventLoop.clock + span)
+    }
+
+    // MARK: The cluster
+
+    package func nodes() throws(QueueError) -> [AdminNode] {
+        let response = ask(.nodes)
+        guard case .nodes(let nodes) = response else { throw QueueError(response) }
+        return nodes
+    }
+}
+
+extension NodeChannel: RequestPort {
+    package func post(_ request: NodeRequest) -> UInt32 { send(request) }
+
+    package func forget(_ number: UInt32) { mail.withLock { $0.responses[number] = nil } }
+
+    /// Blocks until the work is done, and returns it. Returns nil at the deadline.
+    package func complete<Work: Procedure>(_ work: Work, until deadline: Instant) -> Work? {
+        var run = ProcedureRun(work)
+        defer { run.cancel(self) }
+        while EventLoop.clock < deadline, !isClosed {
+            let seen = wakeup.count
+            let now = EventLoop.clock
+            guard let due = run.poll(self, configuration.snapshot, now: now) else {
+                return run.work
+            }
+            wakeup.wait(after: seen, until: min(due, deadline, now + ManagementLimits.waitSlice))
+        }
+        return nil
+    }
+}

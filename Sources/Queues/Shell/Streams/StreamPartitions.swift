@@ -1,0 +1,74 @@
+import Base
+import EventLoops
+import Inbox
+import NodeAPI
+import Policy
+
+/// The operations on the partitions of one stream. They block the thread that uses the channel.
+package struct StreamPartitions {
+    package let record: StoredStream
+    package let channel: NodeChannel
+
+    package init(_ record: StoredStream, _ channel: NodeChannel) {
+        self.record = record
+        self.channel = channel
+    }
+
+    package subscript(partition: Int) -> ManagedQueue {
+        let name = record.layout.partition(partition, of: record.tenant.bytes)
+        return ManagedQueue(
+            AdminSessionName(tenant: record.tenant, clientID: name.clientID), channel)
+    }
+
+    /// The responses to `InboxQuery.streamState`, by stream and partition; nil for a silent range.
+    package static func responses(of records: [StoredStream], _ channel: NodeChannel)
+        -> [[[UInt8]?]]
+    {
+        let queues = records.flatMap { record in
+            (0..<record.partitions).map { StreamPartitions(record, channel)[$0] }
+        }
+        var responses = channel.wait(for: queues.map { $0.send(.streamState($0.session)) })[...]
+        return records.map { (0..<$0.partitions).map { _ in responses.removeFirst()?.bytes } }
+    }
+
+    package func ends() throws(QueueError) -> [UInt64] {
+        try Self.responses(of: [record], channel)[0].map { response throws(QueueError) in
+            guard let state = response.flatMap(PartitionState.decode) else {
+                throw QueueError(.refused(.busy))
+            }
+            return state.end
+        }
+    }
+
+    package func read(_ read: StreamRead) throws(QueueError) -> StreamPage {
+        let queue = ManagedQueue(
+            AdminSessionName(tenant: record.tenant, clientID: read.partition.clientID), channel)
+        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        repeat {
+            let bytes = try queue.query(.streamRead(read))
+            if let page = StreamPage.decode(bytes) { return page }
+            guard InboxResult.status(of: bytes) == .crowded else {
+                throw QueueError(.notFound, "\(record.subject) was deleted")
+            }
+            ThreadPause.wait(for: ManagementLimits.crowdedPause)
+        } while EventLoop.clock < deadline
+        throw QueueError(.refused(.busy))
+    }
+
+    /// Finds the start of a cursor that has a search.
+    package func seek(_ cursor: StreamCursor, filter: [UInt8]) throws(QueueError) -> StreamCursor {
+        var reader = StreamReader(cursor, tenant: record.tenant.bytes, filter: filter)
+        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        while reader.isSeeking, let next = reader.nextRead(now: channel.messageTime) {
+            guard EventLoop.clock < deadline else {
+                throw QueueError(
+                    .unavailable,
+                    "the start was not found in time; name one key in the filter, or "
+                        + "use order=newest"
+                )
+            }
+            reader.receive(try read(next)) { _ in .skipped }
+        }
+        return reader.cursor
+    }
+}

@@ -1,0 +1,69 @@
+import Base
+import EventLoops
+import NodeServices
+import Policy
+
+/// Runs this node's `DefinitionSupervisor`. It begins before the node is ready, because readiness
+/// may wait for its repair.
+///
+/// The supervising node also reports the streams' metrics. That blocks, so it has a second thread.
+package final class SupervisorThread: Sendable {
+    private static let metricsInterval = Duration.seconds(2)
+    /// How often it checks whether the loops have started.
+    private static let startInterval = Duration.milliseconds(50)
+
+    private let gateway: AdminGateway
+    private let stopped: Cancellation
+    private let isSupervisor = Guarded(false)
+
+    package init(_ gateway: AdminGateway, stopped: Cancellation) {
+        self.gateway = gateway
+        self.stopped = stopped
+    }
+
+    /// `onRepair` is called while a repair is pending, which needs the readers of sinks.
+    package func start(onRepair: @escaping @Sendable () -> Void) -> Bool {
+        DetachedThread.start(name: "apus-queues") { [self] in
+            while !stopped.isCancelled {
+                // The gateway gets its configuration and its workers together, after its channels.
+                if gateway.workers > 0, let channel = try? NodeChannel(gateway) {
+                    return supervise(channel, onRepair)
+                }
+                ThreadPause.wait(for: Self.startInterval)
+            }
+        }
+    }
+
+    private var isStopping: Bool {
+        stopped.isCancelled || !gateway.connectors.isConnected || gateway.connectors.isDraining
+    }
+
+    private func supervise(_ channel: NodeChannel, _ onRepair: () -> Void) {
+        var supervisor = DefinitionSupervisor()
+        var measures = false
+        while !isStopping {
+            let seen = channel.wakeup.count
+            let due = supervisor.poll(
+                channel, channel.configuration.snapshot, now: EventLoop.clock,
+                wallTime: channel.wallTime)
+            if supervisor.status.pending != nil { onRepair() }
+            isSupervisor.withLock { $0 = supervisor.status.isSupervisor }
+            if !measures, channel.configuration.snapshot.count(of: .stream) > 0 {
+                measures = DetachedThread.start(name: "apus-streams") { self.measure() }
+            }
+            channel.wakeup.wait(after: seen, until: due)
+        }
+    }
+
+    private func measure() {
+        guard let channel = try? NodeChannel(gateway) else { return }
+        var metrics = StreamMetrics()
+        while !isStopping {
+            let streams =
+                isSupervisor.withLock { $0 } ? channel.configuration.snapshot.streams() : []
+            let all = StreamAdministration(channel: channel).status(of: streams)
+            metrics.report(all, to: gateway, at: channel.wallTime)
+            ThreadPause.wait(for: Self.metricsInterval)
+        }
+    }
+}
