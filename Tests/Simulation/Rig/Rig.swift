@@ -270,7 +270,7 @@ package final class Rig {
         node * options.workers..<(node + 1) * options.workers
     }
 
-    func configuration(of node: Int) -> ConfigurationStore { nodes[node].configuration }
+    package func configuration(of node: Int) -> ConfigurationStore { nodes[node].configuration }
 
     package func id(of node: Int) -> NodeID { disks[node].node }
 

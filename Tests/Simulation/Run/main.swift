@@ -6,13 +6,16 @@ import Simulation
 //   simulate SEED [COUNT]  Runs COUNT seeds (default 1), starting at SEED.
 //   simulate cluster SEED [COUNT [NODES [STEPS]]]
 //                          The same with NODES nodes (default 3) and the faults of `NodeFault`.
-//                          Without STEPS, each seed's outages and machine fault follow.
+//                          Without STEPS, each seed's outages, machine fault and
+//                          definitions follow.
 //   simulate roles SEED [COUNT [NODES [STEPS]]]
 //                          NODES nodes that store data, and front nodes. No outages follow.
 //   simulate outages SEED [COUNT [NODES]]
 //                          Only the long outages of `OutageRun`.
 //   simulate machines SEED [COUNT]
 //                          Only the faults of `MachineRun`.
+//   simulate definitions SEED [COUNT]
+//                          Only the changes of `DefinitionRun`.
 //   simulate rebalance SEED [COUNT]
 //                          Only `RebalanceSimulation`.
 // A run is deterministic for a given seed.
@@ -45,7 +48,7 @@ for seed in first..<(first + count) {
     var results: [Bool] = []
     if mode == "rebalance" {
         results.append(passes("rebalance \(seed)") { RebalanceSimulation(seed: seed).run() })
-    } else if mode != "outages", mode != "machines" {
+    } else if mode != "outages", mode != "machines", mode != "definitions" {
         let name = options.hasRoles ? "roles" : "cluster"
         let command = isCluster ? "\(name) \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
         results.append(passes(command) { SimulationRun(seed: seed, options).run() })
@@ -57,6 +60,9 @@ for seed in first..<(first + count) {
     }
     if mode == "machines" || mode == "cluster" && arguments.count < 4 {
         results.append(passes("machines \(seed)") { MachineRun(seed: seed).run() })
+    }
+    if mode == "definitions" || mode == "cluster" && arguments.count < 4 {
+        results.append(passes("definitions \(seed)") { DefinitionRun(seed: seed).run() })
     }
     if results.contains(false) { failed += 1 }
     // One seed is enough to catch a mutant.
