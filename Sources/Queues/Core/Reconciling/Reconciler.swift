@@ -1,3 +1,4 @@
+import Base
 import Inbox
 import KV
 import NodeAPI

@@ -58,7 +58,9 @@ package final class DefinitionRun {
 
     package func run() -> SimulationReport {
         for kind in Outage.Kind.allCases.shuffled(using: &random).prefix(2) {
-            guard wait(for: "all nodes to be ready", { living.allSatisfy(isReady) }) else { break }
+            guard wait(for: "all nodes to be ready", until: { living.allSatisfy(isReady) }) else {
+                break
+            }
             play(Outage(kind, among: living.shuffled(using: &random), &random))
             checkQueues(countsRoutes: true)
             checkMessages()
@@ -261,7 +263,8 @@ package final class DefinitionRun {
     }
 
     @discardableResult
-    private func wait(for subject: String, _ client: RigClient? = nil, _ isDone: () -> Bool) -> Bool
+    private func wait(for subject: String, _ client: RigClient? = nil, until isDone: () -> Bool)
+        -> Bool
     {
         let isInTime = run(for: Self.patience) {
             client?.receive()

@@ -26,7 +26,7 @@ struct PageSizes {
 
     /// How long a guess or a small size counts. The filter's messages may grow, and an outdated
     /// small size would admit too many large reads.
-    private static var predictionLifetime: Duration { Self.predictionLifetime }
+    private static var predictionLifetime: Duration { .seconds(1) }
 
     /// Returns the share of `WorkerLimits.replayQueriesMax` for a page that is being requested.
     mutating func begin(_ key: UInt64, _ tenant: TenantSlot, now: Instant) -> Int {
