@@ -1,8 +1,12 @@
 import Base
 import Broker
 import Dist
+import Inbox
 import KV
 import MQTT
+import NodeAPI
+import Policy
+import Queues
 import Simulation
 import Testing
 
@@ -168,6 +172,12 @@ struct RangeOutageTests {
         stage.pass([member, publisher], for: .seconds(6))
         #expect(member.received.map(\.payload) == ["2"])
         #expect(publisher.received.map(\.payload) == ["!"])
+        // The group has ended with its only member.
+        let group = StoredGroup("h", in: .standard, filter: "d").queue
+        let query = InboxQuery.peek(group.inboxName, from: 0, limit: 1)
+        let response = RigAdminClient(stage.rig).ask(
+            .connector(.init(group, .query(query.encoded))))
+        #expect(response?.bytes.flatMap(InboxResult.status) == .noSession)
     }
 
     @Test("a QoS 2 message that returns to its group during a long outage is stored once")
