@@ -15,7 +15,6 @@ import random
 import shutil
 import signal
 import socket
-import struct
 import subprocess
 import sys
 import tempfile
@@ -24,8 +23,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Checker"))
-from wire import frames, packet, text  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "EndToEnd"))
+import mqtt_client  # noqa: E402
 
 PATIENCE_SECONDS = 30
 USERS = ["ann", "bob", "site/dev", "two words", "pl+us", "a"]
@@ -33,6 +32,9 @@ CLIENT_IDS = ["c1", "c2", "hall/1", "a", "b", "x#y", "ann", "100%"]
 LEVELS = ["a", "b", "ann", "c1", "", "100%", "%temp", "x y", "$app"]
 # Every client may read SYNC, and the user "sync" may write it. See Run.settle.
 SYNC = "zz/sync"
+CONNECT_FLAGS_OFFSET = 7
+WILL_FLAG = 0x04
+WILL_QOS_1 = 0x08
 
 
 @dataclass
@@ -112,83 +114,45 @@ def random_scenario(seed):
     return Scenario(random_acl(rng), actors, publishes(10, 0, [1]), publishes(40, 0, [0, 1, 2]), publishes(10, 2, [1]))
 
 
-class Client:
-    """A blocking MQTT 3.1.1 or 5.0 client that records the messages it receives."""
+class Client(mqtt_client.Client):
+    """Adds the topic and the payload of each message to `received`, and fails on an unexpected packet."""
 
-    def __init__(self, port, actor, received):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_SECONDS)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.received, self.buffer, self.unread, self.packet_id = received, b"", [], 0
-        self.no_properties = b"\0" if actor.version == 5 else b""
-        flags = (0 if actor.is_stored else 0x02) | (0xC0 if actor.user else 0) | (0x0C if actor.will else 0)
-        properties = b"\x05\x11\0\0\x0e\x10" if actor.version == 5 and actor.is_stored else self.no_properties
-        body = text(b"MQTT") + bytes([actor.version, flags, 0, 0]) + properties + text(actor.client_id.encode())
-        if actor.will:
-            body += self.no_properties + text(actor.will.encode()) + text(b"will")
-        if actor.user:
-            body += text(actor.user.encode()) + text(b"secret")
-        self.socket.sendall(packet(0x10, body))
-        if code := self.expect(0x20)[1]:
-            raise ConnectionError(f"CONNACK {code:#x} for {actor}")
+    def __init__(self, port: int, actor: Actor, received: set[tuple[str, str]]) -> None:
+        self.received = received
+        super().__init__(
+            f"127.0.0.1:{port}", actor.client_id, user=actor.user, password="secret" if actor.user else None,
+            version=actor.version, clean=not actor.is_stored, timeout=PATIENCE_SECONDS,
+            will=(actor.will, "will") if actor.will else None)
+        if self.code:
+            raise ConnectionError(f"CONNACK {self.code:#x} for {actor}")
 
-    def next_packet(self):
-        while not self.unread:
-            data = self.socket.recv(1 << 16)
-            if not data:
-                raise ConnectionError("the broker closed a connection")
-            self.unread, self.buffer = frames(self.buffer + data)
-        first, body = self.unread.pop(0)
-        if first & 0xF0 == 0x30:
-            end = 2 + struct.unpack(">H", body[:2])[0]
-            topic, rest = body[2:end].decode(), body[end:]
-            if first & 0x06:
-                self.socket.sendall(packet(0x40, rest[:2]))
-                rest = rest[2:]
-            self.received.add((topic, rest[1 + rest[0] :].decode() if self.no_properties else rest.decode()))
-        return first & 0xF0, body
+    def send(self, kind: int, body: bytes = b"", flags: int = 0) -> None:
+        """Gives a will QoS 1, so that both brokers queue it for the offline sessions."""
+        packet = bytearray(body)
+        if kind == mqtt_client.CONNECT and packet[CONNECT_FLAGS_OFFSET] & WILL_FLAG:
+            packet[CONNECT_FLAGS_OFFSET] |= WILL_QOS_1
+        super().send(kind, packet, flags)
 
-    def expect(self, wanted):
+    def record_message(self) -> None:
+        message = self.receive()
+        self.received.add((message.topic, message.payload.decode()))
+
+    def expect(self, wanted: int) -> mqtt_client.Reader:
         while True:
-            kind, body = self.next_packet()
+            kind, reader = self._read_packet(time.monotonic() + self.timeout)
             if kind == wanted:
-                return body
-            if kind != 0x30:
-                raise ConnectionError(f"got packet {kind:#x} {body.hex()} instead of {wanted:#x}")
+                return reader
+            if kind != mqtt_client.PUBLISH:
+                raise ConnectionError(f"got packet type {kind} with {reader.rest.hex()} instead of {wanted}")
+            self.record_message()
 
-    def next_id(self):
-        self.packet_id += 1
-        return struct.pack(">H", self.packet_id)
-
-    def subscribe(self, topic_filter):
-        self.socket.sendall(packet(0x82, self.next_id() + self.no_properties + text(topic_filter.encode()) + b"\1"))
-        return self.expect(0x90)[-1]
-
-    def publish(self, topic, payload, qos, retain=False):
-        """Returns the reason code of a refusal, else 0."""
-        packet_id = self.next_id() if qos else b""
-        body = text(topic.encode()) + packet_id + self.no_properties + payload.encode()
-        self.socket.sendall(packet(0x30 | qos << 1 | retain, body))
-        if qos == 0:
-            return 0
-        answer = self.expect(0x40 if qos == 1 else 0x50)
-        if len(answer) > 2 and answer[2] >= 0x80:
-            return answer[2]
-        if qos == 2:
-            self.socket.sendall(packet(0x62, packet_id))
-            self.expect(0x70)
-        return 0
-
-    def ping(self):
-        self.socket.sendall(b"\xc0\0")
-        self.expect(0xD0)
-
-    def leave(self, is_clean=True):
+    def leave(self, is_clean: bool = True) -> None:
         """Returns when the broker has closed its side."""
-        self.socket.sendall(b"\xe0\0" if is_clean else b"")
+        if is_clean:
+            self.send(mqtt_client.DISCONNECT)
         self.socket.shutdown(socket.SHUT_WR)
-        while self.socket.recv(1 << 16):
-            pass
-        self.socket.close()
+        self.wait_closed()
+        self.close()
 
 
 class Run:
@@ -223,7 +187,8 @@ class Run:
     def publish(self, phase, publishes, retain=False):
         for number, (index, topic, qos) in enumerate(publishes):
             code = self.clients[index].publish(topic, f"{phase} {number} from {index}", qos, retain)
-            self.facts.add((index, "PUBACK", f"{phase} {number} {topic}", code))
+            refusal = code if qos and code >= 0x80 else 0
+            self.facts.add((index, "PUBACK", f"{phase} {number} {topic}", refusal))
         for client in self.clients.values():
             client.ping()
 
@@ -233,7 +198,7 @@ class Run:
         self.sync.publish(SYNC, str(self.sync_count), 1)
         for client in self.clients.values():
             while (SYNC, str(self.sync_count)) not in client.received:
-                client.next_packet()
+                client.record_message()
             client.ping()
 
     def observations(self):

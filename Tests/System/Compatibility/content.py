@@ -64,7 +64,7 @@ def sessions(node, tenant):
 
 def retained_by_mqtt(node, tenant, count):
     client = Client(node, "retained-reader", USERS[tenant], is_persistent=False)
-    client.subscribe("state/#")
+    client.subscribe("state/#", qos=2)
     messages = [client.receive() for _ in range(count)]
     client.disconnect()
     return sorted(messages, key=lambda message: message["topic"])

@@ -10,7 +10,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS
+from broker import PATIENCE_SECONDS, harness
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 # The lists name the JSON fields of a route with a parameter by an example path.
@@ -67,7 +67,7 @@ class Interface:
         return [entry for entry in entries if not getattr(self, f"has_{entry.split()[0]}")(*entry.split()[1:])]
 
     def run(self, *arguments):
-        return output(self.node.binary, *arguments)
+        return output(harness.BINARY, *arguments)
 
     def entries(self, earlier):
         """Everything that the binary offers. Fields are read from the paths that the `earlier` entries name."""

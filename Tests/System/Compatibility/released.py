@@ -244,5 +244,5 @@ def main():
 if __name__ == "__main__":
     try:
         main()
-    except (Failure, OSError) as error:
+    except (AssertionError, OSError) as error:
         sys.exit(f"FAILED: {error}")
