@@ -27,6 +27,8 @@ RETAINED_FIELDS = ["topic", "qos", "publisher", "publishedAt", "expiresAt", "pay
 TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_stored", "apus_retained_topics"]
 # archive.py gives this tenant settings, a user, rules and a ban.
 CONFIGURED_TENANT = "staff"
+# log_stream.py checks this session, which has no queue.
+STREAM_READER = "historian"
 MARKER = "end of the queue"
 MARKER_BYTES = 94
 # After a downtime that did not count, the header of a new message also holds the offset to the wall time.
@@ -58,7 +60,7 @@ def sessions(node, tenant):
     return [
         pick(session, SESSION_FIELDS)
         | {"subscriptions": [pick(one, SUBSCRIPTION_FIELDS) for one in session["subscriptions"]]}
-        for session in details(node, tenant, "sessions", "clientID")
+        for session in details(node, tenant, "sessions", "clientID") if session["clientID"] != STREAM_READER
     ]
 
 

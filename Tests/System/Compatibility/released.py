@@ -14,6 +14,8 @@ The folders differ as follows:
 - 02dc78f8 is from 0.4.0. It adds the tenant `plant` with a setting, the user `ann` (password `pw-ann`), rules that
   allow only `devices/%u/#`, and a ban of the client `pump-7`. backup.tar.xz is a backup of the three nodes.
 - a44ef866 is from 0.5.0. It also has the paused sink `copy`, which republishes 50 messages to `copied/0` to `copied/4`.
+- d822905c is from 0.6.0. It also has 50 messages on `log/0` to `log/4`, both in the stream `log` and queued for the
+  declared group `keyed`. The session `historian` has replayed half of them. A delayed message waits for `later/x`.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
@@ -44,13 +46,15 @@ sys.dont_write_bytecode = True
 import content  # noqa: E402
 import format3  # noqa: E402
 import format4  # noqa: E402
+import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
 SINK_RELEASE = HERE / "a44ef866"
-PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE]
+STREAM_RELEASE = HERE / "d822905c"
+PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE, STREAM_RELEASE]
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
@@ -97,7 +101,9 @@ def steps(cluster, release):
         yield "sink", format3.drain(nodes[0])
     if format4.is_in(release):
         yield "history", format4.drain(nodes[0])
-    if release == SINK_RELEASE:
+    if release == STREAM_RELEASE:
+        yield "history", log_stream.drain(nodes)
+    if release in (SINK_RELEASE, STREAM_RELEASE):
         yield "sink", content.resume_copying_sink(nodes[0])
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")
 
@@ -124,6 +130,8 @@ def inspect(nodes, step, release, marker_growth=0):
     tenant = "plant" if release in PLANT_RELEASES else None if release == FIRST_RELEASE else content.CONFIGURED_TENANT
     for node in nodes:
         found = content.inspect(node, marker_growth)
+        if release == STREAM_RELEASE:
+            found |= log_stream.inspect(node)
         yield step, found | (content.inspect_configuration(node, tenant) if tenant else {})
 
 
@@ -152,7 +160,7 @@ def check(cluster, release, name, expected):
     wanted = NEWEST_FORMAT if is_new_cluster else (cluster.nodes[0].data / "format").read_text()
     compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
-    # The later lists have fields of the tenant `plant` and of a sink, which only one release's data has.
+    # The later lists have fields of the tenant `plant` and of a sink, which not every release's data has.
     lists = sorted(INTERFACES.glob("*.json")) if release == SINK_RELEASE else [INTERFACES / "5f030c5.json"]
     if release == SINK_RELEASE:
         wait_until(lambda: any("apus_sink_messages_total{" in node.get("/metrics") for node in cluster.nodes),
