@@ -63,7 +63,8 @@ conformance: deps ## run the conformance tests on both pollers, with faults, on 
 	$(BUILD_TESTS)
 	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(RUN_TESTS) --filter Conformance
 
-compatibility: deps ## check the data directories, backups and interfaces of all releases
+compatibility: deps ## check the data directories, backups, interfaces and sinks of all releases
+	@Packaging/install-deps.sh --connectors
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
 	APUS_BINARY=$(PROGRAMS)/apus python3 -B -m unittest discover --start-directory Tests/System/Compatibility
