@@ -227,7 +227,7 @@ package struct SinkMachine {
         if let last = accepted.last {
             refusals.end(blamingBefore: waiting.sequence(at: last))
             if sentOffset > 0 {
-                done = setAside(overtakenOn: Set(accepted.map { waiting[$0].topic }))
+                done = setAside(overtakenOn: Set(Array(accepted).map { waiting[$0].topic }))
             }
         }
         for offset in offsets {
