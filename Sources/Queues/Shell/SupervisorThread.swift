@@ -26,7 +26,9 @@ package final class SupervisorThread: Sendable {
         DetachedThread.start(name: "apus-queues") { [self] in
             while !stopped.isCancelled {
                 // The gateway gets its configuration and its workers together, after its channels.
-                if gateway.workers > 0, let channel = try? NodeChannel(gateway) {
+                if gateway.workers > 0, gateway.configuration.isCurrent,
+                    let channel = try? NodeChannel(gateway)
+                {
                     return supervise(channel, onRepair)
                 }
                 ThreadPause.wait(for: Self.startInterval)

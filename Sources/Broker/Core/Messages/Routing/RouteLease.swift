@@ -89,8 +89,9 @@ struct RouteLease {
     func isOutdated(_ client: RangeClient) -> Bool { mapChanges != client.mapChanges }
 
     /// Returns whether `isSuspended` has changed. In a cluster, `review` must then follow.
-    mutating func reviewRepair(_ map: RangeMap, _ registry: NodeRegistry) -> Bool {
-        gate.review(map, registry)
+    mutating func reviewRepair(_ map: RangeMap, _ host: RangeHost) -> Bool {
+        let registry = host.nodeRegistry
+        if host.isKnown { gate.review(map, registry) }
         guard isSuspended != gate.isClosed(map, registry) else { return false }
         isSuspended.toggle()
         // Every waiting publish is looked at again, so that no later one overtakes it.

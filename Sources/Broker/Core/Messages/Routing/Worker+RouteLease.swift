@@ -33,7 +33,7 @@ extension Worker {
     /// range, and caches their responses under cache leases.
     func reviewRouteLeases() {
         if routeLease.isOutdated(client) {
-            _ = routeLease.reviewRepair(client.map, host.nodeRegistry)
+            _ = routeLease.reviewRepair(client.map, host)
         }
         let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
@@ -44,7 +44,7 @@ extension Worker {
 
     /// Called when the node registry has changed.
     func reviewRepair() {
-        guard routeLease.reviewRepair(client.map, host.nodeRegistry) else { return }
+        guard routeLease.reviewRepair(client.map, host) else { return }
         if host.isClustered { reviewRouteLeases() } else { releaseLeased() }
     }
 
