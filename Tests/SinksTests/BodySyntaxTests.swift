@@ -38,6 +38,8 @@ struct BodySyntaxTests {
         ("write", #"C:\${payload}"#, "a", #"C:\a"#),
         ("write?db=a", "${payload}\n", "m v=1", "m v=1\n"),
         ("write?db=a", "m ${topic[1]}=${payload}", "5", "m oven=5 0\n"),
+        ("write", "m v=${payload}", "12i", "m v=12i 0\n"),
+        ("write", "m v=${payload}", "\"on\"", "m v=\"on\" 0\n"),
         ("write", "m v=${payload}", "5", "m v=5 0\n"),
         ("api/write", "m,t=${payload} v=1", "a b", "m,t=a\\ b v=1 0\n"),
     ]

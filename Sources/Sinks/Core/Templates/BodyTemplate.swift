@@ -57,7 +57,10 @@ struct BodyTemplate: Sendable {
         case .xml: return .text(template.asXML())
         case .form: return .text(template.escaping(.query))
         case .lineProtocol:
-            if let points = LineTemplate.lines(of: template, unit: unit) { return .points(points) }
+            if let points = LineTemplate.lines(of: template, unit: unit) {
+                // A value of the wrong type would make the server refuse a whole batch of lines.
+                return .points(isLines ? points : points.map(\.allowingLiterals))
+            }
             throw DefinitionError(
                 "is not line protocol", "write it like climate,room=${topic[1]} celsius=${payload}")
         case .prometheus:

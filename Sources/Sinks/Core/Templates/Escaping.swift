@@ -11,6 +11,8 @@ enum Escaping: Sendable {
     case header, topicLevel, wholeLine
     /// The places in InfluxDB's line protocol. Tags and field keys are `lineName`.
     case measurement, lineName, lineValue, lineString
+    /// Like `lineValue`, but the publisher may write the value in line protocol, as in `12i`.
+    case lineLiteral
     /// A whole field of CSV, a part of a quoted one, and a part of one without quotes.
     case csvField, csvQuoted, csvPart
     case tabSeparated
@@ -38,12 +40,16 @@ enum Escaping: Sendable {
         case .wholeLine, .lineString: "must be text without line breaks"
         case .measurement: "must be a name without backslashes, control characters or a leading #"
         case .lineName: "must be text that is not empty, without backslashes or control characters"
-        case .lineValue: "must be a number, true or false; put double quotes around a text field"
+        case .lineValue, .lineLiteral:
+            "must be a number, true or false; put double quotes around a text field"
         }
     }
 
     /// Returns false if the destination's syntax cannot express the value.
     func write(_ value: FieldValue, to writer: inout ByteWriter) -> Bool {
+        if self == .lineLiteral, !Self.isLineLiteral(value.bytes) {
+            return Self.lineValue.write(value, to: &writer)
+        }
         let isTyped =
             value.kind == .opaque
             && (self == .jsonValue || self == .lineValue || self == .sampleValue)
@@ -64,6 +70,18 @@ enum Escaping: Sendable {
         self == .tabSeparated ? "\\N" : self == .csvField || self == .csvQuoted ? "" : nil
     }
 
+    /// Whether the text is an integer, a Boolean or a simple string of line protocol.
+    private static func isLineLiteral(_ text: ArraySlice<UInt8>) -> Bool {
+        guard let last = text.last?.scalar, text.withUnsafeBytes({ $0.passes(.text.strict) }) else {
+            return false
+        }
+        if last == "i" || last == "u" { return Int128(String(lossy: text.dropLast())) != nil }
+        if last == "\"" {
+            return text.first == text.last && text.count { #""\"#.utf8.contains($0) } == 2
+        }
+        return ["t", "T", "True", "TRUE", "f", "F", "False", "FALSE"].contains(String(lossy: text))
+    }
+
     private static func needsCSVQuotes(_ bytes: UnsafeRawBufferPointer) -> Bool {
         // ClickHouse also takes single quotes, and trims spaces.
         bytes.contains { csvDelimiters.contains($0) || "\"'\\".utf8.contains($0) }
@@ -72,7 +90,7 @@ enum Escaping: Sendable {
 
     private func accepts(_ value: FieldValue, _ bytes: UnsafeRawBufferPointer) -> Bool {
         switch self {
-        case .verbatim, .query: true
+        case .verbatim, .query, .lineLiteral: true
         case .jsonValue, .jsonString: value.kind != .opaque || bytes.passes(.payload)
         case .url: bytes.count > 2 || bytes.contains { $0.scalar != "." }
         case .header: bytes.passes(.text.strict)
@@ -99,7 +117,7 @@ enum Escaping: Sendable {
     {
         switch self {
         case .verbatim, .header, .topicLevel, .wholeLine, .lineValue, .csvPart, .identifier,
-            .metricName:
+            .metricName, .lineLiteral:
             writer.append(bytes)
         case .csvField where !Self.needsCSVQuotes(bytes): writer.append(bytes)
         case .csvField:

@@ -12,7 +12,7 @@ struct LineTemplate: Sendable {
 
     private let measurement: Template
     private let tags: [Template]
-    private let values: [Template]
+    private var values: [Template]
     private let timestamp: Template?
     /// The nanoseconds in one unit of the timestamp.
     private let unit: Int64
@@ -29,6 +29,16 @@ struct LineTemplate: Sendable {
         let hasTime = timestamp?.placeholders.contains { $0.source.lowercased().contains("time") }
         return !tags.isEmpty || hasTime == true
             || values.contains { Self.isObject($0) || $0.suffix == [UInt8(ascii: "i")] }
+    }
+
+    /// A copy in which a placeholder that is a field's whole value may have any type.
+    var allowingLiterals: LineTemplate {
+        var line = self
+        for (index, value) in values.enumerated()
+        where value.suffix.isEmpty && value.placeholders.last?.prefix.last?.scalar == "=" {
+            line.values[index].placeholders[value.placeholders.count - 1].escaping = .lineLiteral
+        }
+        return line
     }
 
     var hasLiteralFieldNames: Bool { values.allSatisfy { $0.start.contains(UInt8(ascii: "=")) } }
