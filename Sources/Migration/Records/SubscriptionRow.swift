@@ -73,7 +73,7 @@ struct SubscriptionRow {
         }
         isShared =
             parsed.share != .none
-            || ["$queue/", "$exclusive/", "$stream/"].contains(where: filter.hasPrefix)
+            || ["$queue/", "$exclusive/", "$stream/", "$replay/"].contains(where: filter.hasPrefix)
     }
 
     /// The row in the form of the import route.
