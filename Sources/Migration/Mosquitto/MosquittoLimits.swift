@@ -29,6 +29,10 @@ struct MosquittoLimits {
             let most = settings[name] ?? range.upperBound
             settings[name] = number == 0 ? most : min(max(number, range.lowerBound), most)
         }
+        // Apus refuses a smallest send window above the largest.
+        if let window = settings["MaxSendWindow"], window < standard.sendWindowMin {
+            settings["MinSendPerSec"] = window
+        }
         if let option = broker["message_size_limit"], try option.number() > 0 {
             output.note(
                 option.line.error(
