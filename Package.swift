@@ -177,6 +177,10 @@ var targets: [Target] = [
             "NodeRuntime", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
     tests("SinksTests", ["Base", "Policy", "Sinks"]),
+    tests(
+        "WireTests",
+        ["Base", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI", "Broker", "SinkRuntime"],
+        exclude: ["Records"]),
     tests("TestKitTests", ["TestKit"]),
     .target(name: "Checker", path: "Tests/Checker/Library", swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),
