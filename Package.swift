@@ -282,6 +282,12 @@ if !coreOnly {
                 "Base", "MQTT", "Inbox", "Policy", "NodeSetup", "Backups", "Sinks", "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ]),
+        tests(
+            "MigrationTests",
+            [
+                "Base", "Policy", "NodeSetup", "ConfigurationFiles", "JSONCoding", "Migration",
+                "TestKit",
+            ]),
         module(
             "ApusKit",
             [

@@ -1,0 +1,130 @@
+import Base
+import Migration
+import Policy
+import TestKit
+import Testing
+
+/// The expected results follow Docs/Reference/MOSQUITTO.md.
+@Suite struct MosquittoMigrationTests {
+    private static let conversions = Table.rows(
+        """
+        allow_anonymous true => authentication.anonymous: everywhere
+        protocol websockets => listeners.ws.kind: ws; listeners.ws.address: "10.0.0.1:1883"
+        listener 1884 ::1 => listeners.tcp2.address: "[::1]:1884"
+        listener 8091 => listeners.http: 127.0.0.1:8092
+        max_connections 7 => listeners.tcp.connections: 7
+        persistent_client_expiration 2h => tenantDefaults.MaxSessionExpirySeconds: 7200
+        persistent_client_expiration 2w => tenantDefaults.MaxSessionExpirySeconds: 1209600
+        max_queued_messages 50 => tenantDefaults.SessionInboxSize: 50
+        max_queued_messages 0 => tenantDefaults.SessionInboxSize: 1000000000
+        max_queued_bytes 9000000 => tenantDefaults.SessionQueueBytes: 9000000
+        queue_qos0_messages true => tenantDefaults.QueueQoS0Offline: true
+        max_inflight_messages 1 => tenantDefaults.MaxSendWindow: 1
+        max_packet_size 900; message_size_limit 800 => tenantDefaults.MaxUserPayloadBytes: 800
+        max_keepalive 90 => tenantDefaults.MaxKeepAliveSeconds: 90
+        max_qos 1 => tenantDefaults.MaximumQoS: 1
+        retain_available false => tenantDefaults.RetainEnabled: false
+        sys_interval 30 => sysTopicsInterval: 30s
+        certfile /pem; keyfile /pem; tls_version tlsv1.3 => listeners.tls.minimumTLS: 1.3
+        certfile /pem; keyfile /pem; cafile /pem; require_certificate true; \
+        use_identity_as_username true => listeners.tls.clientCertificate: required; \
+        authentication.certificateUser: firstCommonName
+        """)
+
+    private static let errors = Table.rows(
+        """
+        no_such_option 1 => mosquitto.conf:2
+        listener 70000 => mosquitto.conf:2
+        max_queued_messages many => mosquitto.conf:2
+        persistent_client_expiration 14 => such as 14d
+        plugin /lib/other.so => may restrict access
+        clientid_prefixes a => may restrict access
+        acl_file /absent => give --root
+        certfile /pem => without keyfile
+        mount_point a/ => no other is left
+        persistence true; persistence_location /absent => --no-database
+        """)
+
+    private static let hash =
+        "$7$101$" + String(repeating: "A", count: 16) + "$" + String(repeating: "A", count: 86)
+        + "=="
+
+    private static let dynamicSecurity = """
+        {"defaultACLAccess": {"publishClientSend": false, "publishClientReceive": true},
+        "roles": [{"rolename": "writer", "acls": [
+          {"acltype": "publishClientSend", "topic": "a/#", "allow": true, "priority": 1},
+          {"acltype": "publishClientSend", "topic": "a/secret", "allow": false, "priority": 2}]},
+          {"rolename": "reader",
+           "acls": [{"acltype": "subscribePattern", "topic": "b/#", "allow": true}]}],
+        "groups": [{"groupname": "g", "roles": [{"rolename": "reader"}],
+          "clients": [{"username": "bob"}]}],
+        "clients": [{"username": "bob", "encoded_password": "\(hash)"},
+          {"username": "ann", "encoded_password": "\(hash)", "roles": [{"rolename": "writer"}]}]}
+        """
+
+    private func migrate(_ options: String, files: [String: String] = ["pem": ""]) throws
+        -> MosquittoMigration
+    {
+        let root = try TemporaryDirectory("migration")
+        defer { withExtendedLifetime(root) {} }
+        for (name, text) in files { try root.write(text, to: name) }
+        let path = try root.write("listener 1883 10.0.0.1\n\(options)\n", to: "mosquitto.conf")
+        return try MosquittoMigration(
+            MosquittoFiles(configuration: path, root: root.path), database: .configured,
+            to: root.file("out"), now: WallTime(milliseconds: 1_700_000_000_000))
+    }
+
+    @Test("an option becomes its documented equivalent", arguments: conversions)
+    func conversion(row: [String]) throws {
+        try Table.expect(row[1], in: migrate(row[0]).output.yaml)
+    }
+
+    @Test("an invalid option, or one that may restrict access, is an error", arguments: errors)
+    func error(row: [String]) { Table.expectError(row[1]) { try migrate(row[0]) } }
+
+    @Test("included files are read in mosquitto's order, if they end in .conf")
+    func includes() throws {
+        let files = [
+            "d/a.conf": "max_keepalive 10", "d/B.conf": "max_keepalive 20", "d/c.old": "x",
+        ]
+        let yaml = try migrate("include_dir /d", files: files).output.yaml
+        try Table.expect("tenantDefaults.MaxKeepAliveSeconds: 20", in: yaml)
+    }
+
+    @Test("password and ACL files are copied, and anonymous clients stay out")
+    func accessFiles() throws {
+        let files = ["passwd": "ann:\(Self.hash)\n", "acl": "user ann\ntopic read a/#\n"]
+        let options = "allow_anonymous false\npassword_file /passwd\nacl_file /acl"
+        let output = try migrate(options, files: files).output
+        for (name, text) in files { #expect(output.files[name] == Array(text.utf8)) }
+        try Table.expect("authorisation.format: mosquitto", in: output.yaml)
+        #expect(!output.yaml.contains("anonymous"))
+    }
+
+    @Test("dynamic security keeps its users, groups and priorities")
+    func roles() throws {
+        let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"
+        let result = try migrate(options, files: ["roles": Self.dynamicSecurity])
+        let rules = try AccessFileDecoder.decode(result.output.files["rules"] ?? [], path: "rules")
+        let allowed = ["ann publish a/b", "bob receive b/c"]
+        let denied = [
+            "ann publish a/secret", "ann receive b/c", "bob publish a/b", "bob receive a",
+        ]
+        #expect((allowed + denied).filter { rules.allows($0) } == allowed)
+        #expect(result.counts.first { $0.key == "users" }?.value == 2)
+    }
+
+    @Test(
+        "a bridge becomes a sink or source, with its password in a secret file",
+        arguments: ["in", "out"])
+    func bridge(direction: String) throws {
+        let result = try migrate(
+            "connection cloud\naddress broker.example:1883\ntopic a/# \(direction) 1\n"
+                + "remote_username edge\nremote_password hunter2")
+        let connector = try #require(result.data.connectors.first)
+        #expect(connector.role == (direction == "in" ? .source : .sink))
+        #expect(!String(decoding: connector.definition, as: UTF8.self).contains("hunter2"))
+        let secrets = result.output.files.filter { $0.key.hasPrefix("secrets/") }
+        #expect(Array(secrets.values) == [Array("hunter2".utf8)])
+    }
+}
