@@ -176,7 +176,9 @@ var targets: [Target] = [
             "Retain", "Policy", "NodeAPI", "NodeSetup", "Sinks", "Broker", "NodeServices",
             "NodeRuntime", "SinkRuntime", "Simulation", "TestKit",
         ] + fuzzing, exclude: ["Data"] + fuzzSlice("SessionFuzzSliceTests.swift")),
-    tests("SinksTests", ["Base", "Policy", "Sinks"]),
+    tests(
+        "SinksTests", ["Base", "Policy", "Sinks", "TestKit"] + fuzzing,
+        exclude: fuzzSlice("FuzzSliceTests.swift")),
     tests(
         "WireTests",
         ["Base", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI", "Broker", "SinkRuntime"],
@@ -200,7 +202,7 @@ var targets: [Target] = [
         "fuzz", path: "Tests/Fuzz",
         [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
-            "Inbox", "Backups", "COpenSSL", "TestKit",
+            "Inbox", "Backups", "Sinks", "COpenSSL", "TestKit",
         ]),
     tool("simulate", path: "Tests/Simulation/Run", ["Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),
