@@ -22,7 +22,7 @@ struct InboxScript {
         InboxMachine(options: .init(home: Transcript.home, hashSeed: 7)))
     private let tenant = Array("acme".utf8)
     private let user = Array("user".utf8)
-    private let limits = QueueLimits(messagesMax: 100, bytesMax: 65_536, policy: .dropNewest)
+    private let limits = QueueLimits(messagesMax: 100, bytesMax: 65_536, policy: .backpressure)
     private let subscription = StoredSubscription(
         filter: Array("a/#".utf8), options: 0x2E, subscriptionID: 11)
 
