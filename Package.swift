@@ -9,7 +9,8 @@ import PackageDescription
 //   `--product` in `.build` or `.build-debug`.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
-//   the fuzz slices, which depend on everything. Used by `make check` and Tests/Mutants.
+//   the fuzz slices, which depend on everything, unless it names `fuzz` or APUS_CORE is set.
+//   Used by `make check` and Tests/Mutants.
 func resolved(_ path: String) -> String {
     URL(fileURLWithPath: path).resolvingSymlinksInPath().path
 }
@@ -20,8 +21,9 @@ let switches = isRootPackage ? Context.environment : [:]
 let coreOnly = switches["APUS_CORE"] == "1"
 let strict = switches["APUS_STRICT"] == "1"
 let chosenTests = switches["APUS_TESTS"].map { $0.split(separator: " ").map(String.init) }
-let fuzzing = chosenTests == nil ? ["fuzz"] : []
-func fuzzSlice(_ file: String) -> [String] { chosenTests == nil ? [] : [file] }
+let hasFuzzSlices = coreOnly || chosenTests?.contains("fuzz") ?? true
+let fuzzing = hasFuzzSlices ? ["fuzz"] : []
+func fuzzSlice(_ file: String) -> [String] { hasFuzzSlices ? [] : [file] }
 
 let swiftSettings: [SwiftSetting] =
     [.swiftLanguageMode(.v6)] + (strict ? [.treatAllWarnings(as: .error)] : [])
@@ -135,7 +137,7 @@ var targets: [Target] = [
     tests("RaftTests", ["Base", "Raft", "RaftSimulation", "TestKit"], exclude: ["Scripts"]),
     tests(
         "EventLoopsTests", ["Base", "EventLoops", "CLinux", "COpenSSL", "TestKit"] + fuzzing,
-        exclude: fuzzSlice("CompactTLSTests.swift")),
+        exclude: fuzzSlice("CompactTLSTests.swift") + fuzzSlice("CompactTLSRecordTests.swift")),
     tests(
         "ClusterLinksTests", ["Base", "EventLoops", "Cluster", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),

@@ -14,6 +14,8 @@ package final class ScriptedTLSClient {
     /// The data that each side has received.
     package private(set) var atServer: [UInt8] = []
     package private(set) var atClient: [UInt8] = []
+    /// The number of records of any type that the server has sent.
+    package private(set) var receivedRecords = 0
     /// Why the server's session has ended, if it has.
     package private(set) var end: TLSEvent?
 
@@ -87,9 +89,20 @@ package final class ScriptedTLSClient {
         readFromServer()
     }
 
+    private func countRecords(in bytes: [UInt8]) {
+        let headerBytes = 5
+        var offset = 0
+        while offset + headerBytes <= bytes.count {
+            let length = Int(bytes[offset + 3]) << 8 | Int(bytes[offset + 4])
+            offset += headerBytes + length
+            receivedRecords += 1
+        }
+    }
+
     private func readFromServer() {
         guard !engine.output.isEmpty else { return }
         BIO_write(SSL_get_rbio(ssl), engine.output.baseAddress, Int32(engine.output.count))
+        countRecords(in: Array(engine.output))
         engine.clearOutput()
         var buffer = [UInt8](repeating: 0, count: 4_096)
         while SSL_is_init_finished(ssl) == 1, case let count = SSL_read(ssl, &buffer, 4_096),
