@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import MQTT
 
 /// Checks each received message: whether it belongs to this run, is expected by this subscriber, is
 /// intact, is new and is in order. Also records its latency.
@@ -46,9 +47,10 @@ extension LoadWorker {
 
     /// Like `check`, for a run with text payloads or a scenario.
     func checkAny(
-        _ client: UnsafeMutablePointer<LoadClient>, _ payload: UnsafeRawBufferPointer,
-        isRetained: Bool, _ now: UInt64
+        _ client: UnsafeMutablePointer<LoadClient>, _ packet: PublishPacket,
+        topic: UnsafeRawBufferPointer, payload: UnsafeRawBufferPointer, _ now: UInt64
     ) {
+        let isRetained = packet.retain
         if let stamp = binaryStamp(payload), let start = payload.baseAddress {
             let isIntact =
                 payload.count == ledger?.payloadBytes(of: stamp.stream) && isWhole(payload, start)
@@ -59,6 +61,10 @@ extension LoadWorker {
             let binary =
                 payload.count < MessageStamp.size ? nil : payload.baseAddress.map(MessageStamp.init)
             let isLeftover = text != nil || binary.map { $0.intended < firstIntended } == true
+            ledger?.noteUnstamped(
+                topic: topic, by: client.pointee,
+                isCounted: packet.qos != .atMostOnce && !isRetained && !isLeftover,
+                now: Instant(nanoseconds: now))
             return isLeftover ? state.pointee.counters.foreign += 1 : countForeign(client)
         }
         record(client, stamp, isIntact: isIntact, isRetained: isRetained, now)
@@ -76,7 +82,8 @@ extension LoadWorker {
             }
             return
         }
-        switch ledger.note(stamp, by: client.pointee) {
+        let time = Instant(nanoseconds: now)
+        switch ledger.note(stamp, by: client.pointee, isRetained: isRetained, now: time) {
         case nil: return countViolation(\.misrouted, client)
         case .impossible: return countViolation(\.corrupt, client)
         case .duplicate: return isRetained ? () : countDuplicate(client, stamp)

@@ -2,113 +2,241 @@ import Base
 
 /// What the groups of a scenario have done on one loop, and what their subscribers are owed.
 ///
-/// A subscriber is owed a stream's messages from its SUBACK until its session ends. A clean session
-/// is not owed what was on its way at that time. Owned by a `LoadWorker`.
+/// A subscriber is owed a stream's messages from its SUBACK until it leaves, except for those that
+/// may then be on their way. A message is overdue, and no longer on its way, once the subscriber
+/// has waited for `LoadPlan.drain` since the message's acknowledgement.
+///
+/// Invariant: a client waits only while it is connected, reads, and shows no sign of a backlog.
+/// Owned by a `LoadWorker`, and bounded by the size of `StreamRoutes`.
 final class ScenarioLedger {
+    /// A group fails if it receives nothing at all, although it has waited this long for a message.
+    /// It covers runs that are shorter than `drain`, but not a publish that races a disconnect.
+    private static let firstMessageWait = Duration.milliseconds(250)
+    /// Messages become overdue in this many steps per `drain`. Each step takes 4 bytes a publisher.
+    private static let overdueSteps = 8
+
+    /// A member of a shared group.
+    private struct Member {
+        /// By stream: the first message that the member can take with it when it leaves.
+        var next: [UInt32]
+        var leftAt: Instant?
+        /// Whether a stage has ended its session, so that the broker must stop choosing it.
+        var hasEnded = false
+    }
+
     var tallies: [GroupTally]
+    private let plan: LoadPlan
     private let routes: StreamRoutes
-    private let loops: Int
-    /// By group, then by the client's position on this loop, then in the order of its streams.
-    private var rows: [[[TrackedStream]]]
-    /// By shared group and client. A member that leaves can take with it only messages that are
-    /// newer than those it has received.
-    private var members: [[Int32: (next: [UInt32], isAway: Bool)]]
+    private let exchange: LoadExchange
+    /// A delivery this old shows a backlog. It is half of `drain`, so that a growing backlog is
+    /// noticed before its messages are overdue.
+    private let backlogAge: Duration
+    /// By group, then by the client's position on this loop. A shared group has one account.
+    private var accounts: [[SubscriberAccount]]
+    /// By group and position: since when the client waits; `distantFuture` if it does not read.
+    private var waitingSince: [[Instant]]
+    /// By group, then by the client's index.
+    private var members: [[Int32: Member]]
+    /// The histories of this loop's publishers, behind `exchange.overdue` and `exchange.accepted`.
+    private var answered: CountHistory
+    private var accepted = CountHistory(age: ScenarioLedger.firstMessageWait, steps: 1)
 
-    init(_ routes: StreamRoutes, loop: Int, of loops: Int) {
-        (self.routes, self.loops) = (routes, loops)
-        tallies = routes.streams.map { _ in GroupTally() }
-        members = routes.streams.map { _ in [:] }
-        rows = routes.streams.enumerated().map { group, clients in
+    init(_ plan: LoadPlan, _ routes: StreamRoutes, _ exchange: LoadExchange, loop: Int) {
+        self.plan = plan
+        self.routes = routes
+        self.exchange = exchange
+        backlogAge = plan.drain / 2
+        answered = CountHistory(age: plan.drain, steps: Self.overdueSteps)
+        tallies = plan.groups.map { _ in GroupTally() }
+        members = plan.groups.map { _ in [:] }
+        waitingSince = plan.groups.map { group in
+            stride(from: loop, to: group.count, by: plan.loops).map { _ in Instant.distantFuture }
+        }
+        accounts = routes.streams.enumerated().map { group, clients in
             let isShared = routes.isShared[group]
-            let everything: [Range<UInt32>] = [0..<UInt32.max]
-            return stride(from: isShared ? 0 : loop, to: clients.count, by: loops).map { index in
-                clients[index].map {
-                    TrackedStream(
-                        stream: Int($0), isShared: isShared, group: group, tracker: StreamTracker(),
-                        excused: everything)
+            return stride(from: isShared ? 0 : loop, to: clients.count, by: plan.loops).map {
+                SubscriberAccount(streams: clients[$0], group: group, isShared: isShared)
+            }
+        }
+    }
+
+    deinit { for account in accounts.joined() { account.free() } }
+
+    /// Adds the results so far. The caller must free the trackers.
+    func report(to result: inout LoopResult) {
+        result.tallies = tallies
+        for group in accounts.indices {
+            for var account in accounts[group] {
+                for member in members[group].values where member.leftAt != nil {
+                    account.abandon(from: member.next) { _ in .max }
                 }
+                for var tracked in account.streams where !isCounted(tracked.stream) {
+                    tracked.tracker = tracked.tracker.copy()
+                    result.trackers.append(tracked)
+                }
+                let counted = account.streams.filter {
+                    isCounted($0.stream) && plan.promises($0.stream, to: group)
+                }
+                guard !counted.isEmpty else { continue }
+                result.counted.append(CountedStreams(streams: counted, deliveries: account.counted))
             }
         }
     }
 
-    deinit { for tracked in rows.joined().joined() { tracked.tracker.free() } }
+    private func position(of client: LoadClient) -> Int { Int(client.index) / plan.loops }
 
-    /// The caller must free the trackers.
-    func copyTrackers() -> [TrackedStream] {
-        rows.joined().flatMap { $0.enumerated() }.map { index, tracked in
-            var copy = tracked
-            copy.tracker = tracked.tracker.copy()
-            for member in members[tracked.group].values where member.isAway {
-                copy.abandoned.append(member.next[index]..<UInt32.max)
-            }
-            return copy
-        }
+    private func row(of client: LoadClient) -> Int {
+        routes.isShared[Int(client.group)] ? 0 : position(of: client)
     }
 
-    private func row(of client: LoadClient) -> (group: Int, row: Int) {
-        (Int(client.group), routes.isShared[Int(client.group)] ? 0 : Int(client.index) / loops)
-    }
+    // MARK: Publishers
 
-    /// `sent` gives the number of messages that a stream has so far.
-    func subscribe(_ client: LoadClient, sent: (Int) -> UInt32) {
-        let (group, row) = row(of: client)
-        if routes.isShared[group], members[group][client.index]?.isAway != false {
-            let counts = rows[group][0].map { sent($0.stream) }
-            let earlier = members[group].updateValue((counts, false), forKey: client.index)
-            for (index, start) in (earlier?.next ?? []).enumerated() where start < counts[index] {
-                rows[group][0][index].abandoned.append(start..<counts[index])
-            }
-        }
-        for index in rows[group][row].indices {
-            guard let open = rows[group][row][index].excused.last, open.upperBound == .max else {
-                continue
-            }
-            let end = sent(rows[group][row][index].stream)
-            rows[group][row][index].excused.removeLast()
-            if end > open.lowerBound {
-                rows[group][row][index].excused.append(open.lowerBound..<end)
-            }
-        }
-    }
-
-    /// Call it when a clean session ends, and for a persistent one that stays away to the end.
-    func leave(_ client: LoadClient) {
-        let (group, row) = row(of: client)
-        members[group][client.index]?.isAway = true
-        if routes.isShared[group] { return }
-        for index in rows[group][row].indices
-        where rows[group][row][index].excused.last?.upperBound != .max {
-            let tracked = rows[group][row][index]
-            let start = max(tracked.tracker.next, tracked.excused.last?.upperBound ?? 0)
-            rows[group][row][index].excused.append(start..<UInt32.max)
-        }
-    }
+    private func isCounted(_ stream: Int) -> Bool { !routes.senders[stream].isTracked }
+    private func sentCount(_ stream: Int) -> UInt32 { UInt32(exchange.sent.acquire(stream)) }
+    private func overdueCount(_ stream: Int) -> UInt32 { UInt32(exchange.overdue.acquire(stream)) }
 
     func payloadBytes(of stream: UInt32) -> Int? {
         stream < routes.senders.count ? routes.senders[Int(stream)].payloadBytes : nil
     }
 
-    /// Nil if the client must not get the stream.
-    func note(_ stamp: MessageStamp, by client: LoadClient) -> StreamTracker.Arrival? {
-        guard stamp.stream < routes.senders.count else { return nil }
-        guard routes.senders[Int(stamp.stream)].isTracked else { return .inOrder }
-        let (group, row) = row(of: client)
-        var (low, high) = (0, rows[group][row].count)
-        while low < high {
-            let middle = (low + high) / 2
-            if rows[group][row][middle].stream < stamp.stream {
-                low = middle + 1
-            } else {
-                high = middle
+    /// Tells all loops how old the messages of this loop's publishers are. `refused` is by stream.
+    func ageMessages(
+        of publishers: UnsafeBufferPointer<Publisher>, refused: [Int: [UInt32]], now: Instant
+    ) {
+        let overdue = answered.advance(to: now) { publishers.map(\.answeredCount) }
+        for (publisher, count) in zip(publishers, overdue ?? []) {
+            exchange.overdue.publish(Int(publisher.stream), UInt64(count))
+        }
+        let recent = accepted.advance(to: now) {
+            publishers.map { $0.answeredCount &- UInt32(refused[Int($0.stream)]?.count ?? 0) }
+        }
+        for (publisher, count) in zip(publishers, recent ?? []) {
+            exchange.accepted.publish(Int(publisher.stream), UInt64(count))
+        }
+    }
+
+    // MARK: Sessions
+
+    /// The client is connected and subscribed.
+    func subscribe(_ client: LoadClient) {
+        let group = Int(client.group)
+        let row = row(of: client)
+        let earlier = members[group][client.index]
+        if routes.isShared[group], earlier == nil || earlier?.leftAt != nil {
+            let counts = accounts[group][row].streams.map { sentCount($0.stream) }
+            members[group][client.index] = Member(next: counts)
+            if let earlier { accounts[group][row].abandon(from: earlier.next, sent: sentCount) }
+        }
+        accounts[group][row].connect(sent: sentCount) { plan.promises($0, to: group) }
+    }
+
+    /// Call it when a clean session ends, and for a persistent one that stays away to the end.
+    func leave(_ client: LoadClient, now: Instant) {
+        let group = Int(client.group)
+        if var member = members[group][client.index] {
+            let isClean = plan.groups[group].cleanStart && plan.groups[group].sessionExpiry == 0
+            member.leftAt = member.leftAt ?? now
+            member.hasEnded = isClean && !client.isWanted
+            members[group][client.index] = member
+        } else if !routes.isShared[group] {
+            accounts[group][row(of: client)].leave()
+            accounts[group][row(of: client)].limitCredit(isCounted: isCounted)
+        }
+    }
+
+    /// The broker has `drain` to notice that a member's session has ended. Later messages are owed
+    /// to the other members, if there are any.
+    func removeEndedMembers(now: Instant) {
+        for group in members.indices {
+            for (index, member) in members[group] where member.hasEnded {
+                guard let leftAt = member.leftAt, now - leftAt >= plan.drain else { continue }
+                members[group][index] = nil
+                if members[group].isEmpty {
+                    accounts[group][0].demand(sentCount)
+                    accounts[group][0].leave()
+                }
+                accounts[group][0].abandon(from: member.next, sent: sentCount)
             }
         }
-        guard low < rows[group][row].count, rows[group][row][low].stream == stamp.stream else {
-            return nil
+    }
+
+    // MARK: Waiting
+
+    /// The client is connected and reads.
+    func startWaiting(_ client: LoadClient, now: Instant) {
+        let since = waitingSince[Int(client.group)][position(of: client)]
+        guard since == .distantFuture else { return }
+        waitingSince[Int(client.group)][position(of: client)] = now
+    }
+
+    /// The client stalls, or its connection has ended.
+    func stopWaiting(_ client: LoadClient, now: Instant) {
+        demandOverdue(client, now: now)
+        waitingSince[Int(client.group)][position(of: client)] = .distantFuture
+    }
+
+    /// The client is busy with earlier messages until `end`, so later ones may be queued.
+    func noteBacklog(_ client: LoadClient, until end: Instant) {
+        let since = waitingSince[Int(client.group)][position(of: client)]
+        waitingSince[Int(client.group)][position(of: client)] = max(since, end)
+    }
+
+    /// Records which messages the client has waited for long enough.
+    func demandOverdue(_ client: LoadClient, now: Instant) {
+        let group = Int(client.group)
+        let row = row(of: client)
+        let since = waitingSince[group][position(of: client)]
+        if now >= since + Self.firstMessageWait, !tallies[group].hasWaited {
+            tallies[group].hasWaited = accounts[group][row].expectsAny {
+                UInt32(exchange.accepted.acquire($0))
+            }
         }
-        let arrival = rows[group][row][low].tracker.note(stamp.sequence)
-        if routes.isShared[group] { members[group][client.index]?.next[low] = stamp.sequence &+ 1 }
-        guard arrival == .late else { return arrival }
-        return routes.isShared[group] || rows[group][row][low].excuses(stamp.sequence)
-            ? .inOrder : .late
+        guard now >= since + plan.drain else { return }
+        if let next = members[group][client.index]?.next {
+            let overdue = accounts[group][row].streams.map { overdueCount($0.stream) }
+            members[group][client.index]?.next = zip(next, overdue).map { max($0, $1) }
+        } else {
+            accounts[group][row].demand(overdueCount)
+        }
+    }
+
+    // MARK: Deliveries
+
+    /// Nil if the client must not get the stream.
+    func note(
+        _ stamp: MessageStamp, by client: LoadClient, isRetained: Bool, now: Instant
+    ) -> StreamTracker.Arrival? {
+        guard stamp.stream < routes.senders.count else { return nil }
+        let stream = Int(stamp.stream)
+        let group = Int(client.group)
+        let row = row(of: client)
+        tallies[group].hasDeliveries = true
+        if now >= Instant(nanoseconds: stamp.intended) + backlogAge {
+            noteBacklog(client, until: now)
+        }
+        guard let position = accounts[group][row].position(of: stamp.stream) else {
+            return isCounted(stream) ? .inOrder : nil
+        }
+        if isCounted(stream) {
+            if !isRetained, routes.senders[stream].isAcknowledged {
+                accounts[group][row].countDelivery()
+            }
+            return .inOrder
+        }
+        let arrival = accounts[group][row].note(stamp.sequence, at: position)
+        guard routes.isShared[group] else { return arrival }
+        members[group][client.index]?.next[position] = stamp.sequence &+ 1
+        return arrival == .late ? .inOrder : arrival
+    }
+
+    /// A message without a stamp of this run. `isCounted` is false for QoS 0 and retained messages.
+    func noteUnstamped(
+        topic: UnsafeRawBufferPointer, by client: LoadClient, isCounted: Bool, now: Instant
+    ) {
+        // Its age is unknown, so it may be part of a backlog.
+        noteBacklog(client, until: now)
+        guard routes.mayBeUnstamped(topic) else { return }
+        tallies[Int(client.group)].hasDeliveries = true
+        if isCounted { accounts[Int(client.group)][row(of: client)].countDelivery() }
     }
 }

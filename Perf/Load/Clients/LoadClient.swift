@@ -79,4 +79,7 @@ struct Publisher {
     var lagBase: UInt32 = 0
     var lagSeen: UInt32 = 0
     var lagTime: UInt64 = 0
+
+    /// The messages that need no further response. MQTT answers in order, so they are the first.
+    var answeredCount: UInt32 { sequence &- UInt32(window.inFlight) }
 }

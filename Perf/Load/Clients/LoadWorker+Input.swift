@@ -134,7 +134,8 @@ extension LoadWorker {
             if isPlain {
                 check(client, payload, now)
             } else {
-                checkAny(client, payload, isRetained: packet.retain, now)
+                let topic = UnsafeRawBufferPointer(rebasing: bytes[packet.topic.range])
+                checkAny(client, packet, topic: topic, payload: payload, now)
             }
         }
     }

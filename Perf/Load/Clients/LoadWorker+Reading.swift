@@ -40,6 +40,7 @@ extension LoadWorker {
         loop.pauseReading(client.pointee.connection)
         // A PINGRESP is no progress.
         if bytes > 2 {
+            ledger?.noteBacklog(client.pointee, until: loop.now + .seconds(seconds))
             state.pointee.readingUntil = max(
                 state.pointee.readingUntil, loop.now + .seconds(seconds))
         }
@@ -101,6 +102,7 @@ extension LoadWorker {
             download.isIntact = false
         }
         download.rest.removeFirst(count)
+        ledger?.noteBacklog(client.pointee, until: loop.now)
         state.pointee.counters.downloadedBytes += UInt64(count)
         state.pointee.downloads[client - clients] = download.rest.isEmpty ? nil : download
         if download.rest.isEmpty, accept(client, download.qos, download.packetID) {

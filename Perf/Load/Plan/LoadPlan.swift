@@ -21,6 +21,8 @@ package struct LoadPlan: Sendable {
     package var comparesPayload = true
     /// Set for a scenario file. It replaces the groups' expectations.
     var routes: StreamRoutes?
+    /// For a scenario: how long a subscriber waits for a message before it counts as lost.
+    var drain = Duration.zero
     /// Whether the run itself breaks connections or the broker, so that messages may be repeated.
     var isDisturbed = false
     /// Whether messages without a stamp of this run count as received.

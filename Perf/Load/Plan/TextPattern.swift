@@ -18,6 +18,13 @@ package struct TextPattern: Sendable, Equatable {
         case random(Int)
         /// Milliseconds since 1970.
         case time
+
+        var isFixed: Bool {
+            switch self {
+            case .literal, .number, .numberModulo, .clientID, .username: true
+            case .sequence, .random, .time: false
+            }
+        }
     }
 
     private static let bootTime = apus_wall_clock() - apus_boot_clock()
@@ -44,6 +51,10 @@ package struct TextPattern: Sendable, Equatable {
         self.parts = parts
     }
 
+    init(_ pattern: TextPattern, replacingVaryingPartsWith text: [UInt8]) {
+        parts = pattern.parts.map { $0.isFixed ? $0 : .literal(text) }
+    }
+
     /// Returns the placeholder at the start of the text and its length in bytes.
     private static func position(_ text: ArraySlice<UInt8>, _ hasTime: Bool) -> (Part, Int)? {
         if hasTime, text.starts(with: "%time".utf8) { return (.time, 5) }
@@ -67,14 +78,7 @@ package struct TextPattern: Sendable, Equatable {
     }
 
     /// Whether every message of a client has the same text.
-    package var isFixed: Bool {
-        parts.allSatisfy {
-            switch $0 {
-            case .literal, .number, .numberModulo, .clientID, .username: true
-            case .sequence, .random, .time: false
-            }
-        }
-    }
+    package var isFixed: Bool { parts.allSatisfy(\.isFixed) }
 
     /// Whether the pattern needs the client id or user name, which must then be generated first.
     var usesNames: Bool { parts.contains(.clientID) || parts.contains(.username) }

@@ -10,6 +10,9 @@ package struct GroupTally: Sendable {
     package var acknowledgement = LatencyHistogram(.two)
     /// It changes with every message, and so is not in `counts`.
     var received = 0
+    /// Whether a client has waited for a message of a stream, and whether any has received one.
+    var hasWaited = false
+    var hasDeliveries = false
     private var counts: [Count: Int] = [:]
 
     package init() {}
@@ -20,6 +23,8 @@ package struct GroupTally: Sendable {
     }
 
     mutating func add(_ other: GroupTally) {
+        hasWaited = hasWaited || other.hasWaited
+        hasDeliveries = hasDeliveries || other.hasDeliveries
         latency.add(other.latency)
         acknowledgement.add(other.acknowledgement)
         for count in Count.allCases { self[count] += other[count] }

@@ -45,6 +45,10 @@ final class LoadExchange: @unchecked Sendable {
     /// ready.
     let sent: AtomicCells
     let pending: AtomicCells
+    /// For a scenario, by stream: the messages that the broker answered at least `LoadPlan.drain`
+    /// ago, and those that it accepted at least `ScenarioLedger.firstMessageWait` ago.
+    let overdue: AtomicCells
+    let accepted: AtomicCells
     /// The TLS version, cipher and group of each group's first connection.
     let negotiated = Guarded<Set<String>>([])
     /// A message with an earlier intended time belongs to an earlier run, even if that run used the
@@ -55,7 +59,10 @@ final class LoadExchange: @unchecked Sendable {
 
     init(_ plan: LoadPlan, streamCount: Int, firstIntended: UInt64) {
         let loops = plan.loops
-        sent = AtomicCells(count: (plan.routes?.senders.count ?? 0) + 1)
+        let senderCells = (plan.routes?.senders.count ?? 0) + 1
+        sent = AtomicCells(count: senderCells)
+        overdue = AtomicCells(count: senderCells)
+        accepted = AtomicCells(count: senderCells)
         pending = AtomicCells(count: plan.groups.count + 1)
         self.streamCount = streamCount
         self.firstIntended = firstIntended
@@ -93,6 +100,7 @@ struct LoopResult: @unchecked Sendable {
     /// The number of messages that this loop's publishers sent, by stream.
     var sent: [(stream: Int, count: UInt32)] = []
     var trackers: [TrackedStream] = []
+    var counted: [CountedStreams] = []
     /// By stream, the messages that are in flight or were refused.
     var unconfirmed: [Int: [UInt32]] = [:]
     var tallies: [GroupTally] = []

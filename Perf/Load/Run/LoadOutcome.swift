@@ -39,6 +39,7 @@ package struct LoadOutcome: Sendable {
         duplicates = Int(counters.duplicates)
         orderViolations = Int(counters.late)
         countLoss(results, of: plan)
+        demandPartialDeliveries(plan)
         guard counters.lost == 0, !plan.isDisturbed else { return }
         // Nothing has failed, so there was no reason to repeat a message.
         allowedDuplicates = 0
@@ -85,6 +86,15 @@ package struct LoadOutcome: Sendable {
             }
         }
         for members in shared.values { count(members, senders[members[0].stream], plan) }
+        var sharedCounts: [Int: [CountedStreams]] = [:]
+        for counted in results.lazy.flatMap(\.counted) {
+            if counted.streams[0].isShared {
+                sharedCounts[counted.streams[0].group, default: []].append(counted)
+            } else {
+                compareCounts([counted], senders)
+            }
+        }
+        for members in sharedCounts.values { compareCounts(members, senders) }
         for tracked in results.lazy.flatMap(\.trackers) { tracked.tracker.free() }
         if expected == 0 { expected = Int(counters.received) }
     }
@@ -97,16 +107,65 @@ package struct LoadOutcome: Sendable {
 
     private typealias Sender = (count: Int, unconfirmed: [UInt32])
 
-    /// `members` are the trackers of one stream for one subscriber or shared group.
-    private mutating func count(_ members: [TrackedStream], _ sender: Sender?, _ plan: LoadPlan) {
-        let (stream, group) = (members[0].stream, members[0].group)
+    /// Of the messages of a stream that no member has seen: how many are excused, and how many
+    /// others the broker has not confirmed.
+    private static func notOwed(
+        _ members: [TrackedStream], _ sender: Sender
+    ) -> (excused: Int, unconfirmed: Int) {
         let abandoned = members.flatMap(\.abandoned)
-        func isSeen(_ sequence: UInt32) -> Bool {
-            members.contains { $0.tracker.hasSeen(sequence) }
+        func isMissing(_ sequence: UInt32) -> Bool {
+            !members.contains { $0.tracker.hasSeen(sequence) }
         }
         func isExcused(_ sequence: UInt32) -> Bool {
             members.allSatisfy { $0.excuses(sequence) }
                 || abandoned.contains { $0.contains(sequence) }
+        }
+        let sent = 0..<UInt32(sender.count)
+        var excused = 0
+        for range in abandoned.isEmpty ? members[0].excused : [sent] {
+            excused += range.clamped(to: sent).count { isMissing($0) && isExcused($0) }
+        }
+        return (excused, sender.unconfirmed.count { isMissing($0) && !isExcused($0) })
+    }
+
+    /// One subscriber or shared group must have at least as many deliveries as it is owed.
+    private mutating func compareCounts(_ members: [CountedStreams], _ senders: [Int: Sender]) {
+        var owed = 0
+        var excusable = 0
+        for (position, tracked) in members[0].streams.enumerated() {
+            guard let sender = senders[tracked.stream] else { continue }
+            let notOwed = Self.notOwed(members.map { $0.streams[position] }, sender)
+            owed += sender.count - notOwed.excused - notOwed.unconfirmed
+            excusable += notOwed.excused
+        }
+        let group = members[0].streams[0].group
+        let received = members.reduce(0) { $0 + $1.deliveries.total }
+        let credited = members.reduce(0) { $0 + $1.deliveries.credited }
+        let missing = max(owed - credited, 0)
+        expected += received + missing
+        lost += missing
+        lostPromised += missing
+        tallies[group][.lost] += missing
+        tallies[group][.excused] += max(owed + excusable - received - missing, 0)
+    }
+
+    /// It is unknown how many messages to `t/%rand_9` are for the filter `t/1`. Its subscriber
+    /// fails only if the broker has accepted messages and delivered none to any group.
+    private mutating func demandPartialDeliveries(_ plan: LoadPlan) {
+        guard let routes = plan.routes, counters.sent > unconfirmed,
+            !tallies.contains(where: \.hasDeliveries)
+        else { return }
+        for group in routes.partialReceivers where plan.groups[group].connectedPercent > 0 {
+            tallies[group].hasWaited = true
+        }
+    }
+
+    /// `members` are the trackers of one stream for one subscriber or shared group.
+    private mutating func count(_ members: [TrackedStream], _ sender: Sender?, _ plan: LoadPlan) {
+        let stream = members[0].stream
+        let group = members[0].group
+        func isSeen(_ sequence: UInt32) -> Bool {
+            members.contains { $0.tracker.hasSeen(sequence) }
         }
         let copies = members.reduce(0) { $0 + $1.tracker.distinctCount }
         let distinct =
@@ -120,14 +179,11 @@ package struct LoadOutcome: Sendable {
                 tallies[group][isAllowed ? .duplicates : .violations] += copies - distinct
             }
         }
-        let sent = sender?.count ?? Self.minimumSentCount(members)
-        var owed = sent - (sender?.unconfirmed.count { !isSeen($0) && !isExcused($0) } ?? 0)
-        if owed < sent, plan.promises(stream, to: group) { lacksUnconfirmed = true }
-        for range in abandoned.isEmpty ? members[0].excused : [0..<UInt32.max] {
-            let count = range.clamped(to: 0..<UInt32(sent)).count { !isSeen($0) && isExcused($0) }
-            owed -= count
-            tallies[group][.excused] += count
-        }
+        let sender = sender ?? (count: Self.minimumSentCount(members), unconfirmed: [])
+        let notOwed = Self.notOwed(members, sender)
+        let owed = sender.count - notOwed.excused - notOwed.unconfirmed
+        if notOwed.unconfirmed > 0, plan.promises(stream, to: group) { lacksUnconfirmed = true }
+        if notOwed.excused > 0 { tallies[group][.excused] += notOwed.excused }
         expected += owed
         guard distinct < owed else { return }
         lost += owed - distinct

@@ -65,7 +65,7 @@ final class LoadWorker: LoopHandler {
         tag = MessageStamp.tag(seed: plan.seed)
         firstIntended = exchange.firstIntended
         ledger = plan.routes.map {
-            ScenarioLedger($0, loop: Int(loop.worker.rawValue), of: plan.loops)
+            ScenarioLedger(plan, $0, exchange, loop: Int(loop.worker.rawValue))
         }
         isPlain = plan.routes == nil && plan.groups.allSatisfy { $0.publishing?.payload == nil }
         payloadBytes = plan.payloadBytes ?? 0
@@ -124,6 +124,7 @@ final class LoadWorker: LoopHandler {
         case Timer.ping: pingSome()
         case Timer.tick:
             freeStuckLags()
+            advanceLedger()
             if loop.now < state.pointee.readingUntil { state.pointee.counters.readingTicks += 1 }
             _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
         case Timer.read...: resumeReading(clients + Int(token - Timer.read))
@@ -174,7 +175,7 @@ final class LoadWorker: LoopHandler {
         case .direct(let action, let group, let indices, let perSecond):
             direct(action, group, indices, perSecond: perSecond)
         case .audit:
-            excuseAbsent()
+            prepareAudit()
             let result = makeResult()
             exchange.results.withLock { $0.append(result) }
         case .finish: finish()
@@ -218,9 +219,7 @@ final class LoadWorker: LoopHandler {
             let open = publisher.window.messages.filter { !$0.isReleased }.map(\.sequence)
             if !open.isEmpty { result.unconfirmed[Int(publisher.stream), default: []] += open }
         }
-        if let ledger {
-            (result.trackers, result.tallies) = (ledger.copyTrackers(), ledger.tallies)
-        }
+        ledger?.report(to: &result)
         for group in plan.groups.indices { appendTrackers(of: group, to: &result) }
         return result
     }

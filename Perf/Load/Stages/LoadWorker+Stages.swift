@@ -23,9 +23,7 @@ extension LoadWorker {
                 setWanted(client, action == .reconnect && client.pointee.isWanted)
             case .stall, .resume:
                 client.pointee.isStalled = action == .stall
-                if action == .stall, client.pointee.phase == .ready {
-                    loop.pauseReading(client.pointee.connection)
-                }
+                if client.pointee.phase == .ready { applyStall(client) }
                 resumeReading(client)
             case .broadcast:
                 group.pointee.isPublishing = true
@@ -53,22 +51,42 @@ extension LoadWorker {
 
     /// The client has become ready.
     func enterScenario(_ client: UnsafeMutablePointer<LoadClient>) {
-        ledger?.subscribe(client.pointee) { UInt32(truncatingIfNeeded: exchange.sent.acquire($0)) }
+        ledger?.subscribe(client.pointee)
         setWanted(client, !client.pointee.isVisiting)
         if client.pointee.isVisiting { return close(client, isAbrupt: false) }
-        if client.pointee.isStalled { loop.pauseReading(client.pointee.connection) }
+        applyStall(client)
+    }
+
+    private func applyStall(_ client: UnsafeMutablePointer<LoadClient>) {
+        if client.pointee.isStalled {
+            loop.pauseReading(client.pointee.connection)
+            ledger?.stopWaiting(client.pointee, now: loop.now)
+        } else {
+            ledger?.startWaiting(client.pointee, now: loop.now)
+        }
     }
 
     /// The client's connection has ended.
     func leaveScenario(_ position: Int) {
+        let client = clients[position]
         state.pointee.downloads[position] = nil
-        if plan.groups[Int(clients[position].group)].cleanStart { ledger?.leave(clients[position]) }
+        ledger?.stopWaiting(client, now: loop.now)
+        if plan.groups[Int(client.group)].cleanStart { ledger?.leave(client, now: loop.now) }
     }
 
-    /// The queues of the clients that a stage has sent away cannot be checked.
-    func excuseAbsent() {
-        for position in 0..<clientCount where !clients[position].isWanted {
-            ledger?.leave(clients[position])
+    func advanceLedger() {
+        guard let ledger else { return }
+        ledger.ageMessages(
+            of: UnsafeBufferPointer(start: publishers, count: publisherCount),
+            refused: state.pointee.refused, now: loop.now)
+        ledger.removeEndedMembers(now: loop.now)
+    }
+
+    func prepareAudit() {
+        for client in UnsafeBufferPointer(start: clients, count: clientCount) {
+            ledger?.demandOverdue(client, now: loop.now)
+            // The queue of a client that a stage has sent away cannot be checked.
+            if !client.isWanted { ledger?.leave(client, now: loop.now) }
         }
     }
 

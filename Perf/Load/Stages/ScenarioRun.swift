@@ -32,7 +32,9 @@ package final class ScenarioRun {
         plan.isDisturbed =
             scenario.stages.contains { $0.command != nil || $0.undoAfter != nil }
             || actions.contains { $0.action != .connect && $0.action != .broadcast }
-        (plan.routes, plan.countsForeign) = (try StreamRoutes(plan), true)
+        plan.routes = try StreamRoutes(plan)
+        plan.countsForeign = true
+        plan.drain = scenario.drain
         run = try LoadRun(plan)
         zero = run.now
         sampler = SecondSampler(run, ProcessProbe(options.brokerPIDs), observer, zero: zero)
@@ -196,7 +198,7 @@ package final class ScenarioRun {
 
     private func warnings(_ outcome: LoadOutcome) -> [String] {
         var warnings = scenario.groups.filter { $0.publishing?.isChecked == false }.map {
-            "the messages of \($0.name) are not checked: their topic varies, or they lack %stamp"
+            "the messages of \($0.name) are only counted: their topic varies, or they lack %stamp"
         }
         for (group, tally) in zip(scenario.groups, outcome.tallies)
         where !group.subscriptions.isEmpty && tally.received == 0 {

@@ -46,16 +46,19 @@ package struct Threshold: Sendable {
             $0.check($0.group.map { tallies[$0] } ?? total, peakMemory)
         }
         for (group, tally) in tallies.enumerated() {
-            for (count, words) in faults where tally[count] > 0 {
-                if scenario.thresholds.contains(where: {
+            let name = scenario.groups[group].name
+            func isImplied(_ count: GroupTally.Count) -> Bool {
+                !scenario.thresholds.contains {
                     $0.metric == .count(count) && $0.group ?? group == group
-                }) {
-                    continue
                 }
-                checks.append(
-                    RunCheck(
-                        "\(scenario.groups[group].name).\(count) == 0",
-                        found: "\(tally[count]) \(words)", passed: false))
+            }
+            for (count, words) in faults where tally[count] > 0 && isImplied(count) {
+                let found = "\(tally[count]) \(words)"
+                checks.append(RunCheck("\(name).\(count) == 0", found: found, passed: false))
+            }
+            if tally.hasWaited, !tally.hasDeliveries, isImplied(.received) {
+                let found = "none of the messages that were published for it"
+                checks.append(RunCheck("\(name).received > 0", found: found, passed: false))
             }
         }
         return checks

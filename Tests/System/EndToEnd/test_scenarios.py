@@ -26,6 +26,51 @@ stages:
   - {rate: {devices: 50}, duration: 1s}
 drain: 3s
 """
+FLEET = """drain: {drain}
+groups:
+  devices: {{count: 4, publish: {{{publish}}}, birth: {{topic: NAME/birth, payload: online}}}}
+  backend: {{subscribe: "{subscribe}", {backend}}}
+stages: [connect: backend, connect: devices, {stages}]
+"""
+TRAFFIC = "{rate: {devices: 50}, duration: 1s}"
+PAUSE = "{rate: {devices: 0}, duration: 6s}"
+UNSTAMPED = "topic: NAME/%i, payload: text"
+SHARED = "$share/g/NAME/#"
+LOST, NOTHING = "FAILED backend.lost == 0", "FAILED backend.received > 0"
+
+
+def fleet(stages: str = f"{TRAFFIC}, {PAUSE}, disconnect: backend", publish: str = "topic: NAME/%i",
+          subscribe: str = "NAME/#", backend: str = "count: 2", drain: str = "3s") -> str:
+    return FLEET.format(stages=stages, publish=publish, subscribe=subscribe, backend=backend, drain=drain)
+
+
+# Scenarios, and how each fails if only the birth messages are delivered.
+DEPARTURES = {
+    "persistent": (fleet(backend="session: persistent"), LOST),
+    "reconnect": (fleet(f"{TRAFFIC}, {PAUSE}, reconnect: backend"), LOST),
+    "late-stall": (fleet(f"{TRAFFIC}, {PAUSE}, stall: backend, drop: backend"), LOST),
+    "shared": (fleet(subscribe=SHARED), LOST),
+    "shared-persistent": (fleet(subscribe=SHARED, backend="count: 2, session: persistent"), LOST),
+    "shared-survivor": (fleet(f"{{drop: backend, percent: 50}}, {PAUSE}, {TRAFFIC}", subscribe=SHARED), LOST),
+    "unstamped": (fleet(TRAFFIC, UNSTAMPED), LOST),
+    "unstamped-shared": (fleet(publish=UNSTAMPED, subscribe=SHARED), LOST),
+    "varying": (fleet(publish="topic: NAME/%rand_9"), LOST),
+    "partial": (fleet(publish="topic: NAME/%rand_2", subscribe="NAME/%i"), NOTHING),
+    "qos0": (fleet(publish="topic: NAME/%i, qos: 0"), NOTHING),
+    "long-drain": (fleet(drain="1h"), NOTHING),
+}
+# Scenarios in which a correct broker cannot deliver everything.
+EXCUSES = {
+    "stalled": fleet(f"stall: backend, {TRAFFIC}, {PAUSE}, drop: backend"),
+    "slow": fleet(backend="read: {messages: 1}"),
+    "slow-unstamped": fleet(publish=UNSTAMPED, backend="read: {messages: 1}"),
+    "download": fleet("broadcast: devices, duration: 6s, drop: backend", "topic: NAME/%i, size: 200KiB",
+                      backend="read: {bytes: 8KiB}"),
+    "offline": fleet(f"disconnect: backend, {TRAFFIC}, {PAUSE}", backend="session: persistent"),
+    "no-member": fleet(f"disconnect: backend, {PAUSE}, {TRAFFIC}, connect: backend, duration: 3s", subscribe=SHARED),
+    "stalled-member": fleet(f"{{stall: backend, percent: 50}}, {TRAFFIC}, {PAUSE}, drop: backend", subscribe=SHARED),
+    "unstamped-reconnect": fleet(f"{TRAFFIC}, reconnect: backend, {TRAFFIC}", UNSTAMPED),
+}
 
 
 class Proxy(destinations.Port):
@@ -115,6 +160,35 @@ class ScenarioTests(harness.ClusterTest):
         proxy = destinations.running(self, Proxy(self.node.listeners["tcp"], lambda _: b""))
         path = self.file(text=text.replace("drain:", "  - duration: 3s\n  - reconnect: devices\ndrain:"))
         self.expect(self.launch(path, address=proxy.address), 1, "1 acknowledged and lost")
+
+    def launch_fleet(self, name: str, text: str, address: str, loops: int) -> subprocess.Popen[str]:
+        """Its topics and client IDs are its own, so that several can run at once."""
+        name = f"{name}-{loops}"
+        path = self.cluster.write(f"{name}.yaml", text.replace("NAME", name))
+        return self.launch(path, "--prefix", name, "--loops", str(loops), address=address)
+
+    def test_a_broker_that_acknowledges_and_delivers_nothing_fails(self) -> None:
+        rules = self.cluster.write("acl", "topic read #\ntopic write +/birth\n")
+        options = {"authorisation.format": "mosquitto", "authorisation.file": rules}
+        address = self.enterContext(harness.Cluster()).start(1, options)[0].listeners["tcp"]
+        runs = [(self.launch_fleet(name, text, address, loops), words)
+                for name, (text, words) in DEPARTURES.items() for loops in (1, 2)]
+        for run, words in runs:
+            with self.subTest(run.args[2].stem):
+                self.expect(run, 1, words)
+
+    def test_a_correct_broker_passes_however_its_subscribers_leave(self) -> None:
+        texts = EXCUSES | {name: text for name, (text, _) in DEPARTURES.items()}
+        for loops in (1, 2):
+            runs = [self.launch_fleet(name, text, self.node.listeners["tcp"], loops) for name, text in texts.items()]
+            for run in runs:
+                with self.subTest(run.args[2].stem):
+                    self.expect(run, 0, "passed")
+
+    def test_one_lost_message_without_a_stamp_fails_the_run(self) -> None:
+        proxy = destinations.running(self, Proxy(self.node.listeners["tcp"], lambda _: b""))
+        run = self.launch_fleet("one", fleet(TRAFFIC, UNSTAMPED, backend=""), proxy.address, 1)
+        self.expect(run, 1, ": 1 acknowledged and lost")
 
     def test_publishes_without_a_response_are_sent_again_after_a_crash(self):
         port = self.enterContext(contextlib.closing(destinations.Port()))
