@@ -226,7 +226,7 @@ final class ScenarioLedger {
         let arrival = accounts[group][row].note(stamp.sequence, at: position)
         guard routes.isShared[group] else { return arrival }
         members[group][client.index]?.next[position] = stamp.sequence &+ 1
-        return arrival == .late ? .inOrder : arrival
+        return arrival == .late && !plan.groups[group].isOrdered ? .inOrder : arrival
     }
 
     /// A message without a stamp of this run. `isCounted` is false for QoS 0 and retained messages.

@@ -86,6 +86,10 @@ struct StreamRoutes: Sendable {
         var pairs = 0
         for (number, group) in plan.groups.enumerated() {
             let shares = group.subscriptions.first?.isShared == true
+            // The order of arrivals on different threads is unknown.
+            if shares, group.isOrdered, plan.loops > 1 {
+                throw ScenarioError("the order of \(group.name) can be checked only with --loops 1")
+            }
             var rows: [[UInt32]] = []
             for index in 0..<(shares ? 1 : group.count) {
                 var found = Matches()

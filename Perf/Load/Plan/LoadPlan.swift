@@ -126,6 +126,8 @@ package struct ClientGroup: Sendable {
     package var expectation = StreamExpectation.anything
     /// Set if one publisher sends to many topics, because order across topics is not guaranteed.
     package var ignoresOrder = false
+    /// In a scenario: whether a shared group as a whole must receive each stream in order.
+    package var isOrdered = false
     /// Client `i` first connects to address `i + addressOffset`, modulo the number of addresses.
     package var addressOffset = 0
     /// If false, the clients read their messages but never acknowledge one of QoS 1.

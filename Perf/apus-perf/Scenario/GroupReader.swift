@@ -9,7 +9,7 @@ struct GroupReader {
         "count", "first", "clientID", "host", "port", "transport", "path", "version", "keepAlive",
         "user", "password",
         "credentials", "tls", "tenant", "session", "sessionExpiry", "will", "birth", "subscribe",
-        "publish", "read",
+        "publish", "read", "ordered",
     ]
 
     let fields: ScenarioFields
@@ -37,6 +37,7 @@ struct GroupReader {
         guard Set(group.subscriptions.map(\.isShared)).count < 2 else {
             throw fields.error("subscribe", "mixes shared and other filters; use two groups")
         }
+        group.isOrdered = try fields.flag("ordered") ?? false
         group.publishing = try publishing(streams: group.count)
         group.publishing?.firstStream = firstStream
         if let read = try fields.fields("read", ["bytes", "messages"]) {

@@ -190,6 +190,13 @@ class ScenarioTests(harness.ClusterTest):
         run = self.launch_fleet("one", fleet(TRAFFIC, UNSTAMPED, backend=""), proxy.address, 1)
         self.expect(run, 1, ": 1 acknowledged and lost")
 
+    def test_an_ordered_group_fails_unless_its_broker_keeps_each_key_at_one_member(self) -> None:
+        text = fleet(f"{{stall: backend, percent: 50}}, {TRAFFIC}, duration: 2s", subscribe="$share/NAME/NAME/#",
+                     backend="count: 3, ordered: true")
+        for strategy, status, words in [("topic", 0, "passed"), ("balanced", 1, "FAILED backend.violations")]:
+            self.node.api("PUT", f"/groups/{strategy}-1", {"filter": f"{strategy}-1/#", "strategy": strategy})
+            self.expect(self.launch_fleet(strategy, text, self.node.listeners["tcp"], 1), status, words)
+
     def test_publishes_without_a_response_are_sent_again_after_a_crash(self):
         port = self.enterContext(contextlib.closing(destinations.Port()))
         node = self.enterContext(harness.Cluster()).start(1, {"listeners.tcp": port.address})[0]
