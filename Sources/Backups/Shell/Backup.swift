@@ -7,7 +7,7 @@ import Retain
 
 /// A complete backup whose files have all been read and found intact.
 ///
-/// Checking it blocks, and takes constant memory.
+/// Checking it blocks, and keeps only the definitions of streams and groups in memory.
 package struct Backup: RestoreSource {
     /// What a backup holds.
     package struct Contents: Equatable {
@@ -16,10 +16,20 @@ package struct Backup: RestoreSource {
         /// A message counts once for each queue that has it.
         package var queuedMessages = 0
         package var retainedMessages = 0
-        /// Tenants, users, rule sets, bans, API keys, sinks and sources.
+        /// Tenants, users, rule sets, bans, API keys, sinks, sources, streams and declared groups.
         package var configurationRecords = 0
+        package var delayedMessages = 0
+        /// Ordered by tenant and name, without those that are being deleted.
+        package var streams: [Counted<StoredStream>] = []
+        package var declaredGroups: [Counted<StoredGroup>] = []
 
         package init() {}
+    }
+
+    /// A stream or declared group, with the number of its messages in the backup.
+    package struct Counted<Definition: Equatable>: Equatable {
+        package let definition: Definition
+        package var messages = 0
     }
 
     package let directory: String
@@ -29,18 +39,11 @@ package struct Backup: RestoreSource {
     package init(verifying directory: String) throws(StoreError) {
         self.directory = directory
         manifest = try BackupManifest(in: directory)
-        var contents = Contents()
-        try forEachConfigurationRow { pair in
-            if ConfigurationRows.isRecord(pair.key) { contents.configurationRecords += 1 }
-        }
-        try forEachInboxRow { row, record, _ in
-            if case .message = row { contents.queuedMessages += 1 }
-            if SinkQueueID.matches(record?.name.clientID ?? []) { return }
-            if row == .meta, record?.isPersistentSession == true { contents.sessions += 1 }
-            if case .subscription = row { contents.subscriptions += 1 }
-        }
-        try forEachRetainedRow { _ in contents.retainedMessages += 1 }
-        self.contents = contents
+        var census = BackupCensus()
+        try forEachConfigurationRow { census.addConfigurationRow($0) }
+        try forEachInboxRow { row, record, _ in census.add(row, of: record) }
+        try forEachRetainedRow { _ in census.addRetainedMessage() }
+        contents = census.contents
     }
 
     package var position: (version: ClusterVersion, time: WallTime, term: UInt64) {

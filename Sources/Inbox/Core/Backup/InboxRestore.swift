@@ -47,7 +47,9 @@ package struct InboxRestore {
         case .meta: if let node = record.node { oldNodes.insert(node) }
         case .message(let body?, _): bodyRanges[body, default: 0] |= 1 << range(of: record.bucket)
         case .intent(let carrier): if carrier != .home { oldNodes.insert(carrier.node) }
-        case .obsolete, .subscription, .message, .body, .member, .taken, .other: break
+        case .obsolete, .subscription, .message, .body, .member, .taken, .streamMessage,
+            .delayedMessage, .other:
+            break
         }
     }
 
@@ -76,7 +78,9 @@ package struct InboxRestore {
             value.replaceSubrange(offset..<offset + 2, with: InboxKeys.bucketStart(bucket))
         case .member(let name): key = key.dropLast(name.count) + member(name, of: record.name)
         case .taken(let name): value = value.dropLast(name.count) + member(name, of: record.name)
-        case .meta, .subscription, .message, .body, .intent, .other: break
+        case .meta, .subscription, .message, .body, .intent, .streamMessage, .delayedMessage,
+            .other:
+            break
         }
         return [(key, value)]
     }

@@ -20,6 +20,10 @@ package struct InboxRowReader {
         /// An entry that a member of a group has taken. The member's name ends the value.
         case taken(by: [UInt8])
         case intent(IntentCarrier)
+        /// A message of a stream's partition that has been neither trimmed nor purged.
+        case streamMessage
+        /// The index row of a delayed message that is not due yet.
+        case delayedMessage
         case other
     }
 
@@ -47,6 +51,8 @@ package struct InboxRowReader {
     private var discarded: Range<UInt64> = 0..<0
     /// The bucket of the latest split marker; see `InboxMachine+Split`.
     private var marker: UInt16 = 0
+    /// The oldest readable offset, if the current record is a stream's partition.
+    private var firstOffset: UInt64 = 0
 
     package init() {}
 
@@ -95,8 +101,11 @@ package struct InboxRowReader {
         // The client has probably released this packet ID since the backup. Its next message with
         // the same ID would be acknowledged as a duplicate and lost.
         case .inbound: return .obsolete
-        case .outbox, .source, .will, .idempotency, .streamHead, .streamSegment, .streamSlot,
-            .streamMessage, .replay, .declaration, .delayed:
+        case .streamHead: return readStreamHead(&value)
+        case .streamMessage: return key.u64() >= firstOffset ? .streamMessage : .other
+        case .delayed: return .delayedMessage
+        case .outbox, .source, .will, .idempotency, .streamSegment, .streamSlot, .replay,
+            .declaration:
             return .other
         }
     }
@@ -121,6 +130,13 @@ package struct InboxRowReader {
         _ = value.slice(2 * 8)
         let (first, end) = (value.u64(), value.u64())
         if first < end { discarded = first..<end }
+        return .other
+    }
+
+    private mutating func readStreamHead(_ value: inout FieldReader) -> Row {
+        // The generation and the limits of age and size come first.
+        _ = value.slice(3 * 8)
+        firstOffset = value.u64()
         return .other
     }
 
