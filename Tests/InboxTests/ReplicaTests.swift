@@ -300,7 +300,9 @@ struct ReplicaTests {
         case .completeIntents(let one): return has(one.session.clientID) ? command : nil
         case .limits(let one): return has(one.session.clientID) ? command : nil
         case .forgetSources(let one): return has(one.session.clientID) ? command : nil
-        case .defineStream, .purgeStream, .feed, .declareGroup, .delay, .cancelDelayed: return nil
+        case .defineStream, .purgeStream, .feed, .declareGroup, .delay, .cancelDelayed, .audit,
+            .markStreamLoss:
+            return nil
         case .pageIn(let one): return has(one.session.clientID) ? command : nil
         case .groupPresence(let one): return has(one.group.clientID) ? command : nil
         case .acknowledge(let one): return has(one.items[0].clientID) ? command : nil

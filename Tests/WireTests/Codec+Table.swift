@@ -53,6 +53,7 @@ extension Codec {
         all["OutboxPutResult"] = Codec(OutboxPutResult.decode)
         all["NumberResult"] = Codec(NumberResult.decode)
         all["ExpiryResult"] = Codec(ExpiryResult.decode)
+        all["AuditPage"] = Codec(AuditPage.decode)
         all["FeedResult"] = Codec(FeedResult.decode)
         all["ClaimResponse"] = Codec(ClaimResponse.decode)
         all["OwnerResponse"] = Codec(OwnerResponse.decode)
