@@ -17,6 +17,8 @@ ALLOWED = {
     "end-to-end/verify": ["run make repair-test"],
     # mqload is an optional second load generator, and no distribution has it.
     "cluster-test": ["mqload is neither on the PATH"],
+    # It measures the CPU time of other programs and the speed of the disk. Its other checks are never skipped.
+    "rehearsal": ["the machine is too busy for a time limit"],
 }
 
 

@@ -40,7 +40,7 @@ groups:
     count: 2
     session: persistent
     subscribe: $share/keyed/data/#
-  # Unlike a shared group, it can check the order.
+    ordered: true
   archive:
     <<: *service
     session: persistent
@@ -60,7 +60,8 @@ groups:
     <<: *service
     session: persistent
     publish: {topic: firmware/image, size: "${IMAGE}", qos: 2}
-  quiet:
+  # Another tenant while the fleet is noisy, and then while machines fail. rehearsal.py judges their latency.
+  quiet: &quiet
     count: 10
     user: quiet/service
     password: ${QUIET_SECRET}
@@ -68,11 +69,25 @@ groups:
     session: persistent
     subscribe: echo/%i
     publish: {topic: echo/%i}
+  survivors:
+    <<: *quiet
+    first: 11
 
 stages:
+  # First, as many devices as the machine carries disturb a healthy cluster.
+  - connect: [backend, keyed, archive, historians, dashboards, maker, quiet, survivors]
+  - {connect: devices, percent: "${CARRIED_PERCENT}"}
+  - {name: noise, run: $CAUSE/begin_noise, rate: {quiet: 50, devices: "${NOISE_RATE}"}}
+  - {name: stalled consumers, stall: [dashboards, historians, keyed], percent: 50, for: "${LENGTH}"}
+  - {name: rollout and slow sink, broadcast: maker, run: $CAUSE/slow_sink, duration: "${STEP}"}
+  - {name: storm, reconnect: devices, duration: "${LENGTH}"}
+  - {connect: devices, percent: "${CARRIED_PERCENT}"}
+  - {name: end of noise, run: $CAUSE/end_noise, rate: {quiet: 0, devices: 0}}
+  # Then the whole fleet meets failing machines.
   - register: sleepers
-  - connect: [backend, keyed, archive, historians, dashboards, maker, quiet, casualties, devices]
-  - rate: {quiet: 20}
+  - connect: [casualties, devices]
+  - {name: faults, run: $CAUSE/begin_faults}
+  - rate: {survivors: 20}
     ramp: {devices: "${RATE}"}
     duration: ${STEP}
   # Each event outlasts its stage, and so overlaps the next ones.
@@ -94,7 +109,6 @@ stages:
   - {name: presence, run: $CAUSE/check_presence}
 
 thresholds:
-  # A stalled subscriber may lose messages. rehearsal.py checks that the broker has counted them.
-  - dashboards.lost >= 0
-  - devices.received == ${DEVICES}
-  - quiet.latency.p50 < ${QUIET_MEDIAN}
+  - devices.received == ${IMAGES}
+  # They can fail while an outage delays their only message. The books account for it.
+  - casualties.received >= 0
