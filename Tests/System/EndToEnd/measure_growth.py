@@ -28,7 +28,7 @@ RATIO_MAX = 1.5
 # The devices of one round, and how many of them have a packet in flight.
 DEVICES = 1_000
 WINDOW = 100
-ROUNDS = 5
+ROUNDS = 7
 PUBLISHES = 5
 DESCRIPTORS = sum(SIZES) + 2 * DEVICES + 200
 # The time in which a node finishes what follows its last response.
@@ -187,6 +187,10 @@ def main() -> int:
         print(f"FAILED: the benchmark needs {DESCRIPTORS} open files, but may have {allowed}; raise `ulimit -Hn`")
         return 1
     resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, allowed))
+    # On one core and without preemption at a wake-up, a node gets each window at once. Otherwise the scheduler
+    # decides how many wake-ups a window costs, and that varies more than the limit allows. The nodes inherit both.
+    os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     results = []
     for poller in [arguments.poller] if arguments.poller else ["io_uring", "epoll"]:
         if poller == "io_uring" and not has_io_uring():
