@@ -5,14 +5,17 @@ import Testing
 
 @Suite("The syntax of an HTTP sink's body")
 struct BodySyntaxTests {
-    private func request(_ fields: [String: String], payload: String) throws -> (
-        body: String, type: String?
-    ) {
+    private func request(_ fields: [String: String], payload: String, type: String? = nil) throws
+        -> (
+            body: String, type: String?
+        )
+    {
         let all = fields.merging(["url": "http://h/write?db=a", "format": "single"]) { own, _ in own
         }
         let members = all.map { "\($0.quotedForJSON): \($1.quotedForJSON)" }.joined(separator: ",")
+        let headers = type.map { #", "headers": {"Content-Type": "\#($0)"}"# } ?? ""
         let sink = try SinkDefinition(
-            name: "s", json: Array(#"{"topics": "d", "http": {\#(members)}}"#.utf8))
+            name: "s", json: Array(#"{"topics": "d", "http": {\#(members)\#(headers)}}"#.utf8))
         guard case .http(let http) = sink.destination else { return ("", nil) }
         var batch = HTTPBatch(http)
         _ = try batch.add(
@@ -49,6 +52,17 @@ struct BodySyntaxTests {
         #expect(
             try request(["url": "http://h/" + path, "body": body], payload: payload).body
                 == expected)
+    }
+
+    @Test(
+        "curl's default type encodes a body for InfluxDB only if that is a form",
+        arguments: [
+            ("${payload}\n", "v=1\n"), ("m,t=a ${payload}", "m,t=a v=1"),
+            ("a=${payload}", "a=v%3D1"),
+        ])
+    func formType(body: String, expected: String) throws {
+        let type = "application/x-www-form-urlencoded"
+        #expect(try request(["body": body], payload: "v=1", type: type).body == expected)
     }
 
     private static let named: [(String, String, String, String)] = [

@@ -25,12 +25,17 @@ enum BodySyntax: String, CaseIterable {
         if type.contains("xml") { return .xml }
         if type.contains("tab-separated") { return .tsv }
         let points = LineTemplate.lines(of: template, unit: 1)
-        // Examples for InfluxDB have this type, because it is curl's default.
         let isInflux = mayBeInflux && (format == .lines || isMeantForInflux(points ?? [], url: url))
-        if type.contains("urlencoded"), !isInflux { return .form }
+        // Examples for InfluxDB have a form's type, because it is curl's default.
+        if type.contains("urlencoded"), !mayBeInflux || isForm(template) { return .form }
         let isHinted = prometheusHints.contains { type.contains($0) || url.contains($0) }
         if isHinted || template.startsWithLabels, template.isPrometheus { return .prometheus }
         return points != nil && (format == .lines || isInflux) ? .lineProtocol : nil
+    }
+
+    private static func isForm(_ template: Template) -> Bool {
+        let text = template.sample("x")
+        return text.contains(UInt8(ascii: "=")) && !text.contains(UInt8(ascii: " "))
     }
 
     /// A command such as `set lamp=${payload}` has the structure of line protocol by chance.
