@@ -77,7 +77,10 @@ struct PartitionThread {
                 deadline = min(deadline, feeder.step(searchWindow: delivery.searchWindow))
             }
             if let delivery {
-                deadline = min(deadline, try delivery.step(isPaused: orders.isPaused))
+                deadline = min(
+                    deadline,
+                    try delivery.step(
+                        isPaused: orders.isPaused, isFeederFull: feeder?.isFull == true))
             }
             if let intake { deadline = min(deadline, intake.step(orders)) }
             let bridge = connector.bridge

@@ -53,7 +53,7 @@ final class SinkDelivery {
     }
 
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner.
-    func step(isPaused: Bool) throws(QueueError) -> Instant {
+    func step(isPaused: Bool, isFeederFull: Bool) throws(QueueError) -> Instant {
         let now = EventLoop.clock
         reader.setWindow(window(isPaused: isPaused))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
@@ -68,17 +68,20 @@ final class SinkDelivery {
         }
         // Reading may have waited, and no batch may start after a change has been confirmed.
         let orders = run.orders
-        let deadline = orders.isPaused || orders.stopBy != nil ? .distantFuture : act(now: now)
+        let deadline =
+            orders.isPaused || orders.stopBy != nil
+            ? .distantFuture : act(now: now, isFeederFull: isFeederFull)
         let finished = machine.takeFinished()
         reader.finish(finished)
         run.account(machine.takeCounts())
         return finished.isEmpty ? min(deadline, reader.deadline) : .zero
     }
 
-    private func act(now: Instant) -> Instant {
+    private func act(now: Instant, isFeederFull: Bool) -> Instant {
         let wallTime = run.environment.clock.messageTime(at: now)
         let wasSearching = machine.isSearching
-        let isFull = reader.isFull || machine.waitingBytes >= crowdingBytes
+        let isFull =
+            reader.isFull || isFeederFull && wasSearching || machine.waitingBytes >= crowdingBytes
         switch machine.next(now: now, wallTime: wallTime, isFull: isFull) {
         // A search that has just begun needs a larger window now.
         case .wait(let deadline): return machine.isSearching == wasSearching ? deadline : .zero

@@ -31,6 +31,8 @@ final class StreamFeeder {
     private let filters: [[UInt8]]
     private var state: State?
     private var due = Instant.zero
+    /// Whether it feeds nothing more until messages leave the queue.
+    private(set) var isFull = false
     private(set) var failure: ConnectorFailure?
 
     init(_ run: PartitionRun, _ sink: SinkDefinition) {
@@ -83,17 +85,20 @@ final class StreamFeeder {
     }
 
     /// Feeds at most one page. Returns when to call it again at the latest. The queue may grow to
-    /// `searchWindow`, if that is more than usual.
+    /// `searchWindow`, if that is more than usual and the cluster version allows it.
     func step(searchWindow: ReaderCredit.Amount) -> Instant {
         guard EventLoop.clock >= due else { return due }
         do {
             var current = if let known = state.take() { known } else { try begin() }
             let queue = try run.queue.summary()
             let limit = run.definition.queueLimits.bytesMax &- 1
-            let messagesMax = max(UInt64(StreamLimits.fedMessages), UInt64(searchWindow.messages))
+            let window: ReaderCredit.Amount =
+                searchWindow.bytes > 0 && run.channel.lacks(.definitions) ? (0, 0) : searchWindow
+            let messagesMax = max(UInt64(StreamLimits.fedMessages), UInt64(window.messages))
             let bytesMax = min(
-                max(StreamLimits.fedBytes, UInt64(searchWindow.bytes)), limit / Self.fillDivisor)
+                max(StreamLimits.fedBytes, UInt64(window.bytes)), limit / Self.fillDivisor)
             let hasRoom = queue.queuedMessages < messagesMax && queue.queuedBytes < bytesMax
+            isFull = !hasRoom
             if hasRoom {
                 try feed(
                     &current,

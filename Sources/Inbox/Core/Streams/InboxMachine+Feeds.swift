@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Keeps the positions of the persistent sessions and sinks that read streams. A session's owner
 /// reads a page, and queues it with the same command that moves the cursor.
@@ -36,8 +37,14 @@ extension InboxMachine {
     /// At least half of the queue is left to the session's other subscriptions.
     private func hasRoomForFeed(_ index: Int32) -> Bool {
         guard let queue = sessions[index].pointee.queue, queue.messages > 0 else { return true }
+        guard queue.isBelowHalf(sessions[index].pointee.limits) else { return false }
+        // A sink bounds its own queue, and reads further ahead to get past refused messages.
+        if version >= .definitions,
+            QueueRole(sessions[index].pointee.bytes.clientID).hasInternalReader
+        {
+            return true
+        }
         return queue.messages < StreamLimits.fedMessages && queue.bytes < StreamLimits.fedBytes
-            && queue.isBelowHalf(sessions[index].pointee.limits)
     }
 
     private func setReplay(
