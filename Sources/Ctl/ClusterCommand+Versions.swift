@@ -40,9 +40,14 @@ extension ClusterCommand {
             let response = try client.send(.post, "cluster/finalize")
             let isUnchanged = response["previousVersion"] == response["activeVersion"]
             let word = isUnchanged ? "already" : "now"
+            let repair =
+                response["isRepairing"]?.flag == true
+                ? " Routes and queues are still being repaired after an earlier recovery; repeat "
+                    + "this command to wait for that." : ""
             return CtlReport(
                 json: response,
-                text: "The active cluster version is \(word) \(response.cell("activeVersion")).",
+                text: "The active cluster version is \(word) \(response.cell("activeVersion"))."
+                    + repair,
                 isUnchanged: isUnchanged)
         }
     }

@@ -10,7 +10,13 @@ enum VersionEndpoint {
 
     private struct Finalized: Encodable {
         let previousVersion, activeVersion: UInt8
+        /// Present while the repair after an earlier recovery goes on.
+        let isRepairing: Bool?
     }
+
+    /// A request waits for a repair for five seconds, well within the timeouts of clients.
+    private static let repairPolls = 50
+    private static let repairPollInterval = Duration.milliseconds(100)
 
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
@@ -27,9 +33,25 @@ enum VersionEndpoint {
             throw incomplete(try await versions(request.client))
         }
         if case .refused(let refusal) = response { throw Problem(refusal) }
+        let isRepaired = before.target < .definitions ? true : await waitForRepair(request.client)
         return .json(
             Finalized(
-                previousVersion: before.active.rawValue, activeVersion: before.target.rawValue))
+                previousVersion: before.active.rawValue, activeVersion: before.target.rawValue,
+                isRepairing: isRepaired ? nil : true))
+    }
+
+    /// A recovery that came before the upgrade is repaired now. Publishers do not wait for that, so
+    /// the operator must learn when it is done.
+    private static func waitForRepair(_ client: AdminClient) async -> Bool {
+        for _ in 0..<repairPolls {
+            if case .bytes(let bytes) = await client.ask(.repair(.status), .any(0)),
+                let status = RepairStatus(bytes), status.canAudit, status.pending == nil
+            {
+                return true
+            }
+            try? await Task.sleep(for: repairPollInterval)
+        }
+        return false
     }
 
     private static func incomplete(_ versions: AdminVersions) -> Problem {
