@@ -43,6 +43,8 @@ struct BodySyntaxTests {
         ("write?db=a", "m ${topic[1]}=${payload}", "5", "m oven=5 0\n"),
         ("write", "m v=${payload}", "12i", "m v=12i 0\n"),
         ("write", "m v=${payload}", "\"on\"", "m v=\"on\" 0\n"),
+        ("api/v1/write", "m v=${payload}", "5", "m v=5 0\n"),
+        ("tsdb/write", "${topic[1]} value=${payload}", "5", "oven value=5 0\n"),
         ("write", "m v=${payload}", "5", "m v=5 0\n"),
         ("api/write", "m,t=${payload} v=1", "a b", "m,t=a\\ b v=1 0\n"),
     ]

@@ -13,6 +13,9 @@ enum BodySyntax: String, CaseIterable {
         "influx", ":8086/", "/api/v2/write", "/write_lp", "?db=", "&db=", "bucket=", "precision=",
     ]
 
+    /// Where other time series databases take line protocol.
+    private static let writePaths = ["write", "v1/write", "api/v1/write"]
+
     /// The syntax of a definition that names none. A URL selects one only if the template is
     /// written in it. `type` and `url` are in lower case.
     static func inferred(
@@ -44,7 +47,8 @@ enum BodySyntax: String, CaseIterable {
         if points.contains(where: \.isUnmistakable) { return true }
         if influxHints.contains(where: { url.contains($0) }) { return true }
         let path = url.prefix { $0 != "?" }.split(separator: "/").dropFirst(2)
-        return path == ["write"] && points.allSatisfy(\.hasLiteralFieldNames)
+        return writePaths.contains(path.joined(separator: "/"))
+            && points.allSatisfy(\.hasLiteralFieldNames)
     }
 
     /// The default of the header. Nil if that depends on the format.

@@ -24,10 +24,12 @@ struct LineTemplate: Sendable {
         return points.count == lines.count ? points : nil
     }
 
-    /// Whether the line has a tag, `fields()`, an integer's suffix or the message's time.
+    /// Whether the line has a tag, `fields()`, an integer's suffix, the message's time, or
+    /// the customary field `value`.
     var isUnmistakable: Bool {
         let hasTime = timestamp?.placeholders.contains { $0.source.lowercased().contains("time") }
         return !tags.isEmpty || hasTime == true
+            || values.contains { $0.start.starts(with: "value=".utf8) }
             || values.contains { Self.isObject($0) || $0.suffix == [UInt8(ascii: "i")] }
     }
 
