@@ -27,6 +27,7 @@ final class HTTPSink: SinkConnector {
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
         var rejections: [SendResult.Rejection] = []
         var handled = 0
+        var writtenRows = 0
         let turnEnd = Deadline.now + Self.turnTime
         while handled < batch.count, Deadline.now < turnEnd {
             var request = HTTPBatch(destination)
@@ -49,12 +50,16 @@ final class HTTPSink: SinkConnector {
                 .init(offset: handled + $0.offset, reason: $0.reason, $0.evidence)
             }
             handled += result.handled
+            writtenRows += rows.prefix(result.handled).reduce(0, +)
+            for rejection in result.rejections { writtenRows -= rows[rejection.offset] }
             // The caller decides how many refusals in a row are worth trying.
             guard result.failure == nil, result.rejections.isEmpty else {
-                return SendResult(handled: handled, rejections: rejections, failure: result.failure)
+                return SendResult(
+                    handled: handled, rejections: rejections, failure: result.failure,
+                    wroteNothing: writtenRows == 0)
             }
         }
-        return SendResult(handled: handled, rejections: rejections)
+        return SendResult(handled: handled, rejections: rejections, wroteNothing: writtenRows == 0)
     }
 
     private func send(_ request: inout HTTPBatch, id: String, rows: [Int]) -> SendResult {

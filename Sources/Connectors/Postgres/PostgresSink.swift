@@ -146,7 +146,7 @@ final class PostgresSink: SinkConnector {
         }
         guard let refusal = try end(connection, isDryRun: isDryRun) else {
             rowsMax = min(rowsMax * 2, Self.rowLimits.upperBound)
-            return SendResult(handled: handled, rejections: rejections)
+            return SendResult(handled: handled, rejections: rejections, wroteNothing: rows.isEmpty)
         }
         try rollBack(connection)
         if isGrouped {
@@ -169,7 +169,7 @@ final class PostgresSink: SinkConnector {
             handled: offset + 1,
             rejections: before.rejections + [
                 .init(offset: offset, reason: refusal.failure.reason, evidence)
-            ])
+            ], wroteNothing: before.wroteNothing)
     }
 
     /// Runs the queued commands, and ends the transaction if none was refused.

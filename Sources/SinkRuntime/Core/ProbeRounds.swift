@@ -50,8 +50,10 @@ struct ProbeRounds {
     /// Whether the messages at hand have not sufficed to find an accepted one.
     private(set) var hasPaused = false
 
-    /// Whether only a few senders have been refused, and for longer than most outages last.
-    var suspectsSenders: Bool { rounds > Self.shortRounds && survey.hasFewSenders && !mustPause }
+    /// The senders of the waiting messages, once they are refused for longer than most outages last.
+    var longRefused: (topics: Int, publishers: Int)? {
+        rounds > Self.shortRounds && !mustPause ? survey.counts : nil
+    }
 
     mutating func recordRefusal(at offset: Int, in waiting: WaitingMessages) {
         if offset == waiting.count(before: heldEnd) { heldEnd = waiting.sequence(at: offset) + 1 }

@@ -13,6 +13,11 @@ struct RefusalRun {
     private var refusals = 0
     /// A refused message before this sequence number is at fault.
     private var blamedEnd: UInt64 = 0
+    /// What `blameOlderHalf` has given up since a message was accepted.
+    private var blamedBytes = 0
+    /// The first of those that have used this partition, up to one more than a few.
+    private var topics: [[UInt8]] = []
+    private var publishers: [[UInt8]] = []
     /// Set while messages are held.
     var probes: ProbeRounds?
 
@@ -38,8 +43,31 @@ struct RefusalRun {
     /// Until the next call, refused messages before `sequence` become dead letters at once.
     mutating func end(blamingBefore sequence: UInt64) {
         refusals = 0
+        blamedBytes = 0
         blamedEnd = sequence
         probes = nil
+    }
+
+    mutating func recordSender(of message: SinkMessage) {
+        if topics.count <= SenderSurvey.fewSenders, !topics.contains(message.topic) {
+            topics.append(message.topic)
+        }
+        if publishers.count <= SenderSurvey.fewSenders, !publishers.contains(message.clientID) {
+            publishers.append(message.clientID)
+        }
+    }
+
+    /// The last resort when a few senders fill all that can be read, and so keep known others out.
+    /// An outage can look the same, so it gives up too little to fill the dead letters.
+    mutating func blameOlderHalf(of waiting: WaitingMessages) -> Bool {
+        guard let refused = probes?.longRefused, blamedBytes < SinkLimits.searchBytes,
+            refused.publishers <= SenderSurvey.fewSenders,
+            topics.count > refused.topics || publishers.count > refused.publishers
+        else { return false }
+        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage) / 2
+        blamedEnd = waiting.sequence(at: waiting.count / 2) + 1
+        probes = nil
+        return true
     }
 
     /// Explains a pause.

@@ -35,7 +35,7 @@ struct SenderSurvey {
     /// A destination that refuses this many publishers or topics is probably at fault itself.
     static let manySenders = 16
     /// Up to this many publishers and topics may well be faulty devices.
-    private static let fewSenders = 3
+    static let fewSenders = 3
     /// More probes than this would say nothing new about the destination.
     private static let probesMax = 256
 
@@ -51,7 +51,7 @@ struct SenderSurvey {
     private(set) var urgentEnd: UInt64 = 0
 
     var isExhausted: Bool { ofNewPublishers.isExhausted && ofKnownPublishers.isExhausted }
-    var hasFewSenders: Bool { max(topics.count, publishers.count) <= Self.fewSenders }
+    var counts: (topics: Int, publishers: Int) { (topics.count, publishers.count) }
 
     /// Looks at the messages that have arrived since the last call.
     mutating func update(_ waiting: WaitingMessages) {

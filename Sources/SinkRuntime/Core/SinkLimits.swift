@@ -11,6 +11,8 @@ package enum SinkLimits {
     static let searchBytes = 32 << 20
     /// The memory of a small waiting message. It turns `searchBytes` into a number of messages.
     static let searchBytesPerMessage = 512
+    /// The newest messages of a queue that show whether others wait beyond the search.
+    static let sampledMessages = 16
     /// A letter from another system is shortened to this size if it exceeds a quarter of all room.
     static let inboundLetterBytes = 64 << 10
     /// The retained messages that are read at once.

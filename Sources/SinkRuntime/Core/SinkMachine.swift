@@ -93,6 +93,7 @@ package struct SinkMachine {
             return finished.append(receipt)
         }
         loopGuard?.mark(&message)
+        refusals.recordSender(of: message)
         var end = WallTime.distantFuture
         if let seconds = message.expiry {
             end = message.id.time.advanced(bySeconds: UInt64(seconds))
@@ -102,6 +103,9 @@ package struct SinkMachine {
             message,
             .init(receipt: receipt, propertyBytes: propertyBytes, expiresAt: end, addedAt: now))
     }
+
+    /// Notes a message that is queued beyond all that can be read.
+    mutating func recordSender(ofUnread message: SinkMessage) { refusals.recordSender(of: message) }
 
     /// Adds a record that a source could not use.
     mutating func addLetter(_ message: SinkMessage, reason: String) {
@@ -138,12 +142,11 @@ package struct SinkMachine {
         switch refusals.probes?.next(in: waiting, isDue: isDue, now: now) {
         case .single(let offset): return send(from: offset, messagesMax: 1, now: now)
         case .batch(let offset): return send(from: offset, messagesMax: size.limit, now: now)
-        case nil where isFull && refusals.probes?.suspectsSenders == true:
-            // Nobody else's messages can be reached, so the older half makes room for them.
-            refusals.end(blamingBefore: waiting.sequence(at: waiting.count / 2) + 1)
-            backoff.retryNow()
-            return send(from: 0, messagesMax: 1, now: now)
         case nil:
+            if isFull, refusals.blameOlderHalf(of: waiting) {
+                backoff.retryNow()
+                return send(from: 0, messagesMax: 1, now: now)
+            }
             if isDue { backoff.fail(refusals.failure(waiting[note: 0].refusal ?? ""), now: now) }
             return .wait(until: backoff.retryAt)
         }
@@ -167,11 +170,11 @@ package struct SinkMachine {
                 handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
         }
         let handled = min(max(result.handled, 0), count)
-        if isDryRun, handled > 0, result.rejections.isEmpty {
+        if isDryRun, handled > 0, result.rejections.isEmpty, !result.wroteNothing {
             refusals.end(blamingBefore: waiting.sequence(at: sentOffset))
             return backoff.succeed()
         }
-        settle(sentOffset..<sentOffset + handled, result.rejections)
+        settle(sentOffset..<sentOffset + handled, result)
         size.recordDone(handled)
         if handled > 0, refusals.probes == nil { backoff.succeed() }
         let stall = handled == 0 ? ConnectorFailure(.temporary, "nothing was confirmed") : nil
@@ -220,12 +223,14 @@ package struct SinkMachine {
     package mutating func takeCounts() -> SinkCounts { exchange(&counts, with: SinkCounts()) }
 
     /// Finishes, sets aside or holds each message that the destination has handled.
-    private mutating func settle(_ offsets: Range<Int>, _ list: [SendResult.Rejection]) {
-        let rejections = Dictionary(list.map { (sentOffset + $0.offset, $0) }) { first, _ in first }
+    private mutating func settle(_ offsets: Range<Int>, _ result: SendResult) {
+        let rejections = Dictionary(result.rejections.map { (sentOffset + $0.offset, $0) }) {
+            first, _ in first
+        }
         let accepted = offsets.lazy.filter { rejections[$0] == nil }
         var done: [Int] = []
         var held: [UInt64] = []
-        if let last = accepted.last {
+        if !result.wroteNothing, let last = accepted.last {
             refusals.end(blamingBefore: waiting.sequence(at: last))
             if sentOffset > 0 {
                 done = setAside(overtakenOn: Set(Array(accepted).map { waiting[$0].topic }))

@@ -13,6 +13,7 @@ final class SinkDelivery {
     /// From this size, the waiting messages keep later ones out of the queue.
     private let crowdingBytes: UInt64
     private var machine: SinkMachine
+    private var nextSample = Instant.zero
     /// When the destination last confirmed a message.
     private(set) var confirmedAt = Instant.zero
 
@@ -80,6 +81,7 @@ final class SinkDelivery {
     private func act(now: Instant, isFeederFull: Bool) -> Instant {
         let wallTime = run.environment.clock.messageTime(at: now)
         let wasSearching = machine.isSearching
+        if wasSearching, reader.isFull, now >= nextSample { sampleNewest(now: now) }
         let isFull =
             reader.isFull || isFeederFull && wasSearching || machine.waitingBytes >= crowdingBytes
         switch machine.next(now: now, wallTime: wallTime, isFull: isFull) {
@@ -97,6 +99,15 @@ final class SinkDelivery {
             machine.stored(isStored, failure: failure, now: EventLoop.clock)
         }
         return .zero
+    }
+
+    /// Tells the machine who else waits behind a burst that fills the search.
+    private func sampleNewest(now: Instant) {
+        nextSample = now + SinkLimits.reviewInterval
+        guard let newest = try? run.queue.progress()?.newestSequence else { return }
+        let first = newest - min(newest, UInt64(SinkLimits.sampledMessages - 1))
+        let page = try? run.queue.peek(from: first, limit: SinkLimits.sampledMessages)
+        for preview in page?.previews ?? [] { machine.recordSender(ofUnread: SinkMessage(preview)) }
     }
 
     /// Acknowledges what the destination has confirmed, so that the next owner does not repeat it.

@@ -142,15 +142,29 @@ struct FailurePolicyTests {
     @Test("one device's burst beyond the whole search does not block the sink")
     func longBurst() throws {
         var sink = try ModelSink(hasProgressMark: false)
-        for _ in 0..<5_000 { sink.publish("t/a", by: "camera") }
         sink.publish("t/b", by: "sensor")
-        sink.run(for: .seconds(60), Style.wholeBatch.refusing { $0 <= 5_000 })
-        #expect(sink.written == [5_001] && sink.queued.isEmpty)
+        for number in 0..<5_000 { sink.publish("t/\(number % 9)", by: "camera") }
+        sink.publish("t/b", by: "sensor")
+        sink.run(for: .seconds(60), Style.wholeBatch.refusing { (2...5_001).contains($0) })
+        #expect(sink.written == [1, 5_002] && sink.queued.isEmpty)
+    }
+
+    @Test(
+        "a message without rows does not show that the destination works", arguments: [false, true])
+    func emptyMessage(hasProgressMark: Bool) throws {
+        var sink = try ModelSink(hasProgressMark: hasProgressMark)
+        for _ in 0..<200 { sink.publish("t/a", by: "a") }
+        let empty = sink.publish("t/b", by: "b")
+        let outage = Style.wholeBatch.refusing { _ in true }
+        sink.run(for: .seconds(60)) {
+            $0 == [empty] ? SendResult(handled: 1, wroteNothing: true) : outage($0, &$1)
+        }
+        #expect(sink.letters.count == 10 && sink.queued.count == 190)
     }
 
     @Test(
         "a destination that refuses everything costs only the first letters, and few requests",
-        arguments: [(1, 1, 10), (1, 50, 3_600), (50, 1, 3_600), (500, 500, 3_600)])
+        arguments: [(1, 1, 3_600), (1, 50, 3_600), (50, 1, 3_600), (500, 500, 3_600)])
     func outage(publishers: Int, topics: Int, seconds: Int) throws {
         var sink = try ModelSink(hasProgressMark: false)
         for number in 0..<5_000 {

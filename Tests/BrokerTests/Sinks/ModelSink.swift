@@ -88,9 +88,11 @@ struct ModelSink {
         let numbers = batch.map(\.id.sequence)
         let result = skipped > 0 ? SendResult(handled: skipped) : destination(numbers, &now)
         let rejected = Set(result.rejections.map(\.offset))
-        if !isDryRun, skipped == 0 {
+        if !isDryRun || result.wroteNothing, skipped == 0 {
             written += (0..<result.handled).filter { !rejected.contains($0) }.map { numbers[$0] }
-            if definition.hasProgressMark { mark = written.last ?? 0 }
+            if definition.hasProgressMark, !isDryRun, rejected.count < result.handled {
+                mark = written.last ?? 0
+            }
         }
         guard result.handled > 0, random.chance(percent: crashPercent) else {
             return machine.sent(batch.count, result, now: now)

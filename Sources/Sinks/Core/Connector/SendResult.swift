@@ -31,8 +31,16 @@ package struct SendResult: Equatable, Sendable {
     /// Why the rest was not confirmed. If nil, the rest can be sent at once.
     package let failure: ConnectorFailure?
 
+    /// Whether no confirmed message had anything to write, as with an empty `forEach`. They then
+    /// do not show that the destination works.
+    package let wroteNothing: Bool
+
     /// Omits rejections beyond the handled prefix, because those messages will be sent again.
-    package init(handled: Int, rejections: [Rejection] = [], failure: ConnectorFailure? = nil) {
+    package init(
+        handled: Int, rejections: [Rejection] = [], failure: ConnectorFailure? = nil,
+        wroteNothing: Bool = false
+    ) {
+        self.wroteNothing = wroteNothing
         self.handled = handled
         self.rejections = rejections.filter { $0.offset < handled }.sorted { $0.offset < $1.offset }
         self.failure = failure
