@@ -68,9 +68,9 @@ struct ProbeRounds {
     /// Returns nil if the sink pauses. `isDue` says that the last pause is over.
     mutating func next(in waiting: WaitingMessages, isDue: Bool, now: Instant) -> Probe? {
         let held = waiting.count(before: heldEnd)
-        if round == nil, isDue { beginRound(waiting) }
+        if round == nil, isDue { beginRound(waiting, held: held) }
         if let probe = continueRound(waiting, held: held, now: now) { return probe }
-        survey.update(waiting)
+        survey.update(waiting, held: held)
         let isUrgent =
             survey.ofNewPublishers.isUrgent || survey.ofKnownPublishers.isUrgent
             || held < waiting.count(before: survey.urgentEnd)
@@ -83,12 +83,12 @@ struct ProbeRounds {
         return continueRound(waiting, held: held, now: now)
     }
 
-    private mutating func beginRound(_ waiting: WaitingMessages) {
+    private mutating func beginRound(_ waiting: WaitingMessages, held: Int) {
         rounds += 1
         mustPause = false
         // A probe may have been refused only because of an outage, so all are tried again.
         if survey.isExhausted { survey = SenderSurvey() }
-        survey.update(waiting)
+        survey.update(waiting, held: held)
         round = Round(
             oldest: 0..<min(rounds, Self.oldestMax),
             batches: rounds <= Self.shortRounds ? Self.shortBatches : .max)

@@ -5,7 +5,7 @@ import Sinks
 ///
 /// Owned by a `ProbeRounds`, and bounded by the waiting messages of a few rounds.
 struct SenderSurvey {
-    /// Messages that are the first of their topics, so that they may be sent ahead of the others.
+    /// Messages that may be sent early, because all older ones of their topics were refused.
     struct Probes {
         private var sequences: [UInt64] = []
         private var taken = 0
@@ -40,6 +40,9 @@ struct SenderSurvey {
     private static let probesMax = 256
 
     private var topics: Set<[UInt8]> = []
+    /// Topics of which only refused probes have been seen. Their next message is a probe too, so
+    /// that one bad message does not hide a healthy device.
+    private var refusedTopics: Set<[UInt8]> = []
     private var publishers: Set<[UInt8]> = []
     /// Messages before this sequence number have been seen.
     private var end: UInt64 = 0
@@ -54,11 +57,15 @@ struct SenderSurvey {
     var counts: (topics: Int, publishers: Int) { (topics.count, publishers.count) }
 
     /// Looks at the messages that have arrived since the last call.
-    mutating func update(_ waiting: WaitingMessages) {
+    mutating func update(_ waiting: WaitingMessages, held: Int) {
         for offset in waiting.count(before: end)..<waiting.count {
             guard publishers.count <= Self.probesMax else { return }
             let sequence = waiting.sequence(at: offset)
-            let isNewTopic = topics.insert(waiting[offset].topic).inserted
+            let topic = waiting[offset].topic
+            let isNewTopic = topics.insert(topic).inserted || refusedTopics.remove(topic) != nil
+            if isNewTopic, offset >= held, waiting[note: offset].refusal != nil {
+                refusedTopics.insert(topic)
+            }
             let isNewPublisher = publishers.insert(waiting[offset].clientID).inserted
             end = sequence + 1
             guard offset > 0 else { continue }

@@ -139,6 +139,15 @@ struct FailurePolicyTests {
         }
     }
 
+    @Test("a device's own bad message does not hide its good ones behind a burst")
+    func badFirstMessage() throws {
+        var sink = try ModelSink(hasProgressMark: false)
+        for _ in 0..<1_000 { sink.publish("t/a", by: "camera") }
+        for _ in 0..<3 { sink.publish("t/b", by: "sensor") }
+        sink.run(for: .seconds(3), Style.wholeBatch.refusing { $0 <= 1_001 })
+        #expect(sink.written == [1_002, 1_003])
+    }
+
     @Test("one device's burst beyond the whole search does not block the sink")
     func longBurst() throws {
         var sink = try ModelSink(hasProgressMark: false)
