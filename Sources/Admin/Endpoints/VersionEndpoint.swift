@@ -49,7 +49,7 @@ enum VersionEndpoint {
             {
                 return true
             }
-            try? await Task.sleep(for: repairPollInterval)
+            await client.pause(repairPollInterval)
         }
         return false
     }

@@ -50,7 +50,7 @@ struct ProbeRounds {
     /// Whether the messages at hand have not sufficed to find an accepted one.
     private(set) var hasPaused = false
 
-    /// The senders of the waiting messages, once they are refused for longer than most outages last.
+    /// The senders of the waiting messages, once their refusals have outlasted most outages.
     var longRefused: (topics: Int, publishers: Int)? {
         rounds > Self.shortRounds && !mustPause ? survey.counts : nil
     }
