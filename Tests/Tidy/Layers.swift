@@ -154,7 +154,7 @@ enum Layers {
     static let lastLayerWithCore = 9
     /// Modules from this layer on may use Foundation, Swift concurrency and packages.
     static let firstControlPlaneLayer = 10
-    static let firstCommandLineLayer = 12
+    static let firstCommandLineLayer = 13
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 

@@ -70,7 +70,7 @@ struct RuleTests {
             bad: "package import Glibc", good: "// import Glibc\nimport CLinux"),
         RuleSample(
             rule: ImportRules.imports, path: "Sources/Policy/Shell/A.swift",
-            bad: "import struct Foundation.Date", good: "import KV"),
+            bad: "import struct Foundation.Date", good: "import MQTT"),
         RuleSample(
             rule: ImportRules.imports, path: "Tests/MQTTTests/A.swift",
             bad: "import XCTest", good: "import Foundation\nimport Testing\nimport MQTT"),
