@@ -263,12 +263,17 @@ package final class MemoryEngine: Engine {
             return other != head ? other > head : KeyOrder.compare(chunks[chunk].first, key) > 0
         }
         var low = 0
-        let high = chunks.count
+        var high = chunks.count
         if recent < high, chunks[recent].head <= head, !isBehind(recent) {
             if recent &+ 1 == high || isBehind(recent &+ 1) { return recent }
             low = recent &+ 1
         }
-        return max((low..<high).partitionPoint(where: isBehind) &- 1, 0)
+        // Both searches of this type are written out: `partitionPoint` costs a lookup 4 % more.
+        while low < high {
+            let middle = (low &+ high) &>> 1
+            if isBehind(middle) { high = middle } else { low = middle &+ 1 }
+        }
+        return max(low &- 1, 0)
     }
 
     private static func find(
@@ -286,7 +291,6 @@ package final class MemoryEngine: Engine {
         if chunk.entries[high &- 1].tail < tail {
             return Position(chunk: number, index: high, isFound: false)
         }
-        // Unlike `partitionPoint`, this stops at an equal key, which saves comparing it again.
         while low < high {
             let middle = (low &+ high) &>> 1
             let entry = chunk.entries[middle]
