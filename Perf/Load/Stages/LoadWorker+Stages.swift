@@ -85,7 +85,7 @@ extension LoadWorker {
     func prepareAudit() {
         for client in UnsafeBufferPointer(start: clients, count: clientCount) {
             ledger?.demandOverdue(client, now: loop.now)
-            // The queue of a client that a stage has sent away cannot be checked.
+            // The queue of a client that a stage has disconnected cannot be checked.
             if !client.isWanted { ledger?.leave(client, now: loop.now) }
         }
     }

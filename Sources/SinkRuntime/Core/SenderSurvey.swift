@@ -11,7 +11,7 @@ struct SenderSurvey {
         private var taken = 0
 
         var isExhausted: Bool { taken == sequences.count }
-        /// Whether one is left, and too few have been refused to blame the destination.
+        /// Whether a probe remains, and fewer than `manySenders` probes are taken.
         var isUrgent: Bool { !isExhausted && taken < SenderSurvey.manySenders }
 
         fileprivate mutating func append(_ sequence: UInt64) {

@@ -11,7 +11,7 @@ struct RepairGate {
     /// once the upgrade is finalized, while the node goes on serving.
     private var tolerated: UInt64 = 0
 
-    /// The registry must be current: one that is being replayed may have an earlier version.
+    /// The registry must be current. During log replay, its active version may be too low.
     mutating func review(_ map: RangeMap, _ registry: NodeRegistry) {
         guard let version = registry.activeVersion, version < .definitions else { return }
         tolerated = map.recoveryGeneration
