@@ -1,8 +1,12 @@
 """Ceilings for the log entries of common operations, on two loops."""
 
+import time
+
 import harness
 
 COUNT = 300
+# The cluster loop publishes its metrics once a second, at one of its ticks.
+METRICS_DELAY_SECONDS = 1.5
 
 
 class WriteCountTests(harness.ClusterTest):
@@ -12,6 +16,7 @@ class WriteCountTests(harness.ClusterTest):
 
     def entries_for_each(self, action):
         def entries():
+            time.sleep(METRICS_DELAY_SECONDS)
             return sum(value for name, value in self.node.metrics().items()
                        if name.startswith("apus_raft_commit_duration_seconds_count"))
         before = entries()
