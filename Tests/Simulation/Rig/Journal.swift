@@ -20,6 +20,8 @@ package struct Journal: Sendable {
         var topic: String
         var qos: QoS
         var step: Int
+        /// Counts the publishes of all clients.
+        var number: Int
         /// The number of the publisher's connection, starting at 1.
         var connection: Int
         var code: ReasonCode?
@@ -68,7 +70,13 @@ package struct Journal: Sendable {
     package mutating func recordSent(
         _ payload: String, topic: String, qos: QoS, step: Int, connection: Int
     ) {
-        sent[payload] = Sent(topic: topic, qos: qos, step: step, connection: connection)
+        sent[payload] = Sent(
+            topic: topic, qos: qos, step: step, number: sent.count, connection: connection)
+    }
+
+    /// Names the publisher and the QoS of a message, and gives its place among their messages.
+    func position(of payload: String) -> (sequence: String, number: Int)? {
+        sent[payload].map { ("\(payload.prefix { $0 != " " }) \($0.qos.rawValue)", $0.number) }
     }
 
     package mutating func recordDeath(_ step: Int) { deaths.append(step) }
@@ -154,10 +162,10 @@ package struct Journal: Sendable {
         var publisherConnection: Int
     }
 
-    /// Checks that QoS 2 and QoS 0 messages are not duplicated, and that each sequence arrives in
-    /// order.
+    /// Checks that QoS 2 and QoS 0 messages are not duplicated, and that the messages of each
+    /// publisher and QoS arrive in order.
     package mutating func checkReceived(_ actor: SimulatedActor) {
-        var newest: [OrderingKey: Int] = [:]
+        var order = ArrivalOrder()
         var seen: [OrderingKey: Set<Int>] = [:]
         let mayReorder = !actor.isPlainSubscriber && !checksOrderOfMembers
         for (message, step) in zip(actor.client.received, actor.receivedAt) {
@@ -192,16 +200,14 @@ package struct Journal: Sendable {
             let mayHaveBeenRefused =
                 allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
                 && repeated.contains(message.payload)
-            if isFirst, !mayReorder, isLater, serial < newest[orderingKey, default: -1],
-                !mayHaveBeenRefused
+            let connections = "\(orderingKey.connection) \(orderingKey.publisherConnection)"
+            if isFirst, let later = order.record(message.payload, key: connections, self),
+                !mayReorder, isLater, !mayHaveBeenRefused
             {
                 fail(
-                    "\(actor.client.clientID) received \(message.payload) after "
-                        + "\(newest[orderingKey, default: -1]): "
-                        + "sent at \(original.step), came at \(step)"
-                )
+                    "\(actor.client.clientID) received \(message.payload) after \(later): "
+                        + "sent at \(original.step), came at \(step)")
             }
-            newest[orderingKey] = max(serial, newest[orderingKey, default: -1])
         }
     }
 

@@ -15,6 +15,7 @@ package final class SimulatedActor {
     package let isLeftAlone: Bool
     /// The Receive Maximum in its CONNECT.
     package var receiveMaximum = UInt16.max
+    var retainHandling = SubscriptionOptions.RetainHandling.send
     private let rig: Rig
     /// A connection that the client no longer reads. It is tracked until the server closes it.
     private struct Abandoned {
@@ -128,7 +129,7 @@ package final class SimulatedActor {
     /// Returns the payload.
     @discardableResult
     package func publish(
-        _ topic: String, _ qos: QoS, _ step: Int, _ journal: inout Journal
+        _ topic: String, _ qos: QoS, retain: Bool = false, _ step: Int, _ journal: inout Journal
     ) -> String {
         let orderingKey = "\(client.clientID) \(topic) \(qos.rawValue)"
         let serial = serials[orderingKey, default: 0]
@@ -136,7 +137,7 @@ package final class SimulatedActor {
         let payload = "\(orderingKey) \(serial)"
         journal.recordSent(
             payload, topic: topic, qos: qos, step: step, connection: client.connectionCount)
-        client.publish(topic, payload, qos: qos)
+        client.publish(topic, payload, qos: qos, retain: retain)
         return payload
     }
 
@@ -202,5 +203,5 @@ package final class SimulatedActor {
         if kind != .publisher, subscribedSince == nil { subscribe() }
     }
 
-    private func subscribe() { asked = client.subscribe([filter]) }
+    private func subscribe() { asked = client.subscribe([filter], retainHandling: retainHandling) }
 }

@@ -27,7 +27,7 @@ final class KeyedGroupWorkload {
     private let members: [Member]
     private var record = StoredGroup("keyed", in: .standard, filter: "keyed/+")
     private var revision: UInt64 = 0
-    private var newest: [String: Int] = [:]
+    private var order = ArrivalOrder()
     private(set) var delivered: Set<String> = []
     private var overlaps: [(text: String, worker: Int, restartCount: Int)] = []
     private var activeAt = Instant.zero
@@ -112,8 +112,7 @@ final class KeyedGroupWorkload {
             overlaps.append((text, worker, rig.restartCount(of: worker)))
         }
         guard delivered.insert(message.payload).inserted else { return }
-        let serial = Int(message.payload.split(separator: " ").last ?? "") ?? 0
-        if let last = newest.updateValue(serial, forKey: message.topic), last > serial {
+        if let last = order.record(message.payload, key: message.topic, journal) {
             journal.fail("\(message.payload) came after \(last), at \(rig.milliseconds)")
         }
     }

@@ -2,12 +2,15 @@ import Base
 import MQTT
 
 /// Publishers that keep sending through every outage, and their subscribers. Checks that messages
-/// arrive in order and without gaps, however long they had to wait.
+/// arrive in order across topics and without gaps, however long they had to wait.
 ///
 /// While no node or link fails, every QoS 0 message must arrive too.
 final class OrderWorkload {
-    static let topic = "order"
-    private static let interval = Duration.milliseconds(400)
+    static let filter = "order/#"
+    /// Each burst has a retained message, one on a topic whose routes are not cached, and one that
+    /// has nothing of its own to wait for.
+    private static let burstCount = 3
+    private static let interval = Duration.milliseconds(400) * burstCount
     private static let qos0Interval = Duration.milliseconds(8)
     private static let inFlightMax = 60
 
@@ -31,8 +34,9 @@ final class OrderWorkload {
                 (SteadyClient(rig, name, .publisher, isStored: true, version: version), qos))
         }
         subscribers = (0..<3).map {
-            SteadyClient(rig, "receiver-\($0)", .subscriber(Self.topic), isStored: $0 > 0)
+            SteadyClient(rig, "receiver-\($0)", .subscriber(Self.filter), isStored: $0 > 0)
         }
+        for subscriber in subscribers { subscriber.actor.retainHandling = .doNotSend }
     }
 
     var isConnected: Bool {
@@ -56,13 +60,16 @@ final class OrderWorkload {
         for (steady, qos) in publishers {
             steady.act(&random, &journal)
             if isDue, steady.actor.canAct, steady.client.sending.count < Self.inFlightMax {
-                steady.actor.publish(Self.topic, qos, rig.milliseconds, &journal)
+                let time = rig.milliseconds
+                steady.actor.publish("order/state", qos, retain: true, time, &journal)
+                steady.actor.publish("order/new/\(time)", qos, time, &journal)
+                steady.actor.publish("order/data", qos, time, &journal)
             }
         }
         guard sendsQoS0, rig.now >= qos0Due else { return }
         qos0Due = rig.now + Self.qos0Interval
         let sender = publishers[random.below(2)].steady.actor
-        let payload = sender.publish(Self.topic, .atMostOnce, rig.milliseconds, &journal)
+        let payload = sender.publish("order/data", .atMostOnce, rig.milliseconds, &journal)
         journal.recordAcknowledged(payload)
     }
 

@@ -62,8 +62,8 @@ package final class OutageRun {
         order = OrderWorkload(rig)
         presence = PresenceWorkload(rig, &random)
         expiry = ExpiryWorkload(rig, admin)
-        sink = SinkWorkload(rig, filter: OrderWorkload.topic)
-        streams = StreamWorkload(rig, topic: OrderWorkload.topic)
+        sink = SinkWorkload(rig, filter: OrderWorkload.filter)
+        streams = StreamWorkload(rig, filter: OrderWorkload.filter)
         keyed = KeyedGroupWorkload(rig)
         delayed = DelayedWorkload(rig)
         journal.allowsRefusals = true

@@ -18,8 +18,7 @@ final class SinkWorkload {
     private var readers: [SimulatedSinkReader] = []
     private var delivered: Set<String> = []
     private var deliveredAt = Instant.zero
-    /// The highest serial of each publisher and QoS.
-    private var newest: [Substring: Int] = [:]
+    private var order = ArrivalOrder()
 
     init(_ rig: Rig, filter: String) {
         self.rig = rig
@@ -51,11 +50,11 @@ final class SinkWorkload {
 
     func deliver(_ payload: String, _ journal: inout Journal) {
         guard delivered.insert(payload).inserted else { return }
-        guard let space = payload.lastIndex(of: " "),
-            let serial = Int(payload[space...].dropFirst())
-        else { return journal.fail("sink: '\(payload)' was never sent") }
+        guard journal.position(of: payload) != nil else {
+            return journal.fail("sink: '\(payload)' was never sent")
+        }
         deliveredAt = rig.now
-        if let last = newest.updateValue(serial, forKey: payload[..<space]), last > serial {
+        if let last = order.record(payload, journal) {
             journal.fail("sink: \(payload) came after \(last), at \(rig.milliseconds)")
         }
     }

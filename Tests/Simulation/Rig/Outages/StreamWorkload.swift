@@ -3,18 +3,19 @@ import Inbox
 import NodeAPI
 import Policy
 
-/// Two streams of one topic, with a clean and a persistent reader each. One stream keeps all of a
+/// Two streams of one key, with a clean and a persistent reader each. One stream keeps all of a
 /// run, and the other only seconds. `SimulatedStreamReader` checks the offsets. This checks that:
 /// - The long stream has every acknowledged message, in order, and those of QoS 2 once.
 /// - Its readers get the same messages, and never a gap.
 final class StreamWorkload {
     private let rig: Rig
-    private let topic: String
+    private let filter: String
     private var definedAt: Int?
     private var readers: [SimulatedStreamReader] = []
 
-    init(_ rig: Rig, topic: String) {
-        (self.rig, self.topic) = (rig, topic)
+    init(_ rig: Rig, filter: String) {
+        self.rig = rig
+        self.filter = filter
     }
 
     var readCount: Int { readers.reduce(0) { $0 + $1.payloads.count } }
@@ -23,7 +24,8 @@ final class StreamWorkload {
     /// The cluster must be whole.
     func define(ask: (NodeRequest) -> AdminResponse?) {
         for (name, seconds) in [("long", 3_600), ("short", 2)] {
-            var record = StoredStream(name, in: .standard, number: 1, topics: [topic])
+            var record = StoredStream(name, in: .standard, number: 1, topics: [filter])
+            record.keyLevel = 0
             (record.age, record.bytes) = (.seconds(seconds), 1 << 20)
             guard let put = try? StoredChange.put(record, if: .absent) else { return }
             _ = ask(.changeConfiguration([put]))
@@ -38,8 +40,8 @@ final class StreamWorkload {
                 return StoredStream.isInForce(.decode(state), revision: 1)
             }
             guard isInForce else { return }
-            // The topic is the key, so only the clean reader uses the index.
-            readers.append(SimulatedStreamReader(rig, name, filter: topic, isStored: false))
+            // The first level is the key, so only the clean reader uses the index.
+            readers.append(SimulatedStreamReader(rig, name, filter: filter, isStored: false))
             readers.append(SimulatedStreamReader(rig, name, filter: "#", isStored: true))
         }
         definedAt = rig.milliseconds
@@ -59,7 +61,7 @@ final class StreamWorkload {
         }
         let copies = Dictionary(payloads.map { ($0, 1) }, uniquingKeysWith: +)
         var owed: Set<String> = []
-        for message in journal.acknowledged(topic) where message.step > definedAt {
+        for message in journal.acknowledged(filter) where message.step > definedAt {
             owed.insert(message.payload)
             let count = copies[message.payload] ?? 0
             if count == 0 || count > 1 && message.qos != .atLeastOnce {
@@ -67,12 +69,9 @@ final class StreamWorkload {
                     "stream: \(count) copies of \(message.payload), sent at \(message.step)")
             }
         }
-        var newest: [Substring: Int] = [:]
+        var order = ArrivalOrder()
         for payload in payloads where owed.remove(payload) != nil {
-            guard let space = payload.lastIndex(of: " "),
-                let serial = Int(payload[space...].dropFirst()),
-                let last = newest.updateValue(serial, forKey: payload[..<space]), last > serial
-            else { continue }
+            guard let last = order.record(payload, journal) else { continue }
             journal.fail("stream: \(payload) came after \(last)")
         }
     }
