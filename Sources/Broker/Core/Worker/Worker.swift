@@ -95,7 +95,7 @@ package final class Worker {
     var unsubscriptions: UInt64 = 0
     var routing: RouteResolver
     var routeLease: RouteLease
-    var parking = ParkedPublishes()
+    var lines = PublishLines()
 
     // Fan-out and delivery.
     var trackers = PublishTrackerTable()
@@ -142,7 +142,6 @@ package final class Worker {
     package var groupReturns = GroupReturnTable()
 
     // Retained messages.
-    var retainOrder = RetainOrdering()
     var replays = ReplayTable()
     var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)
 

@@ -63,8 +63,12 @@ package enum WorkerLimits {
     /// A payload of at least this size for a single receiver is sent straight from the input
     /// buffer. The system call costs less than the copy that waiting for the turn's end would need.
     package static let directPayloadMin = 32 << 10
-    /// The maximum total bytes of publishes that wait for route queries.
+    /// The maximum total bytes of publishes that wait for routes or for earlier publishes.
     package static let parkedBytesMax = 64 << 20
+    /// The number and bytes of one session's such publishes at which it is paused. They fill a
+    /// round trip between nodes, and can still be fanned out in one turn.
+    package static let lineMax = 4_096
+    package static let lineBytesMax = 4 << 20
     /// How long a publish waits for this node to regain its route lease.
     package static let unleasedTimeMax = Duration.seconds(10)
     /// The maximum number of control operations (claims, routes, attaches) that wait for a
@@ -118,8 +122,8 @@ package enum WorkerLimits {
     /// The maximum total bytes of messages that are being returned to group inboxes. Beyond this, a
     /// full inbox drops and counts them.
     package static let groupReturnBytesMax = 256 << 20
-    /// The number and bytes of one session's publishes that are being retained, or wait behind
-    /// such a publish, at which it is paused.
+    /// The number and bytes of one session's publishes that are being retained, at which it is
+    /// paused.
     package static let retainingMax = 1_024
     package static let retainingBytesMax = 1 << 20
     /// While a tenant has this multiple of those limits on a worker, they are divided by the second

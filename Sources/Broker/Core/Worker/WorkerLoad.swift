@@ -27,7 +27,7 @@ extension Worker {
         load.fanOuts = fanOuts.count
         load.operations = operations.count
         load.queries = routing.openQueryCount
-        load.parkedBytes = parking.byteCount
+        load.parkedBytes = lines.byteCount
         load.subscriptions = Int(metrics.subscriptions)
         return load
     }

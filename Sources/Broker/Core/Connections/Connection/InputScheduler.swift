@@ -18,7 +18,7 @@ struct InputPause {
 package struct InputScheduler {
     /// The deliveries that one connection's input may cause in one turn.
     private(set) var quantum: UInt64
-    /// The index of the session whose packets are being handled, if any.
+    /// The index of the session whose packets or waiting publishes are being handled, if any.
     var reading: Int32? { readingIndex < 0 ? nil : readingIndex }
     private var readingIndex: Int32 = -1
     /// The deliveries that all connections together should cause in one turn.
@@ -37,6 +37,7 @@ package struct InputScheduler {
 
     mutating func beginReading(_ index: Int32) { readingIndex = index }
     mutating func endReading() { readingIndex = -1 }
+    mutating func setReading(_ index: Int32?) { readingIndex = index ?? -1 }
 
     // MARK: Pausing
 

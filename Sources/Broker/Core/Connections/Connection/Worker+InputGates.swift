@@ -47,10 +47,6 @@ extension Worker {
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
     }
 
-    func hasUnroutedPublishes(_ publisher: UInt64) -> Bool {
-        packetOrder.hasParked(publisher) || retainOrder.contains(RetainQueueKey(publisher))
-    }
-
     private func resumeOrderedInput() {
         for waiting in packetOrder.takeWaiting() {
             guard let session = find(waiting) else { continue }

@@ -16,6 +16,7 @@ final class FanOutTask {
     /// The task holds one reference.
     let record: SharedBlock
     let tenant: TenantSlot
+    let publisherHash: UInt64
     let receivers: FanOutReceivers
     var end = FanOutEnd.nobody
     /// Set once a receiver with a nearly full queue delays `end`.
@@ -23,10 +24,11 @@ final class FanOutTask {
     /// The bytes that this task counts towards `FanOutLimits.bytesMax`.
     let byteCount: Int
 
-    init(record: SharedBlock, tenant: TenantSlot, receivers: FanOutReceivers, byteCount: Int) {
+    init(_ message: inout Message, receivers: FanOutReceivers, byteCount: Int) {
+        record = message.record()
         record.retain()
-        self.record = record
-        self.tenant = tenant
+        tenant = message.tenant
+        publisherHash = message.publisherHash
         self.receivers = receivers
         self.byteCount = byteCount
     }
@@ -35,7 +37,7 @@ final class FanOutTask {
 }
 
 /// The queue of one topic's messages that are delivered in slices, and of later messages that must
-/// wait for them. It preserves the order of messages within the topic.
+/// wait for them: those on the same topic, and those of the same publishers.
 ///
 /// ```
 ///   tasks:  [ current batch: same receivers, delivered together ][ waiting ... ]
@@ -76,10 +78,11 @@ final class FanOutQueue {
         }
     }
 
-    /// Removes and returns the batch after it has reached its last receiver.
-    func takeCompletedBatch() -> [FanOutTask] {
-        let done = Array(tasks.prefix(batchMessageCount))
-        tasks.removeFirst(batchMessageCount)
+    /// Removes and returns the batch after it has reached its last receiver, together with the
+    /// `following` messages that have been delivered too.
+    func takeCompletedBatch(following: Int) -> [FanOutTask] {
+        let done = Array(tasks.prefix(batchMessageCount + following))
+        tasks.removeFirst(done.count)
         batchMessageCount = 0
         position = 0
         return done
@@ -90,6 +93,7 @@ final class FanOutQueue {
 struct FanOutQueues {
     private var lanes: [FanOutQueue] = []
     private var byKey: [UInt64: FanOutQueue] = [:]
+    private(set) var publishers = QueuedPublishers()
     /// The total size of all messages and their receiver lists. It exceeds `FanOutLimits.bytesMax`
     /// by at most one QoS 1 or 2 message.
     private(set) var byteCount = 0
@@ -113,6 +117,7 @@ struct FanOutQueues {
             byKey[key] = lane
         }
         lane.append(task)
+        publishers.add(task.publisherHash, to: key)
         byteCount += task.byteCount
         newest = task
         return lane
@@ -129,6 +134,7 @@ struct FanOutQueues {
     mutating func finished(_ tasks: [FanOutTask], of lane: FanOutQueue) {
         for task in tasks {
             byteCount -= task.byteCount
+            publishers.remove(task.publisherHash)
             if newest === task { newest = nil }
         }
         guard lane.isEmpty else { return }

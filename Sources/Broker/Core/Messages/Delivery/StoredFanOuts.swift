@@ -4,8 +4,9 @@ import Policy
 
 /// A message that is being inserted into the queues of persistent sessions in slices.
 final class StoredFanOut {
-    /// The message. `Worker.endWait` releases it.
-    let parked: ParkedPublish
+    /// Retained until the last slice.
+    let record: SharedBlock
+    let publisherHash: UInt64
     /// Retained until the last slice. `receivers` points into it.
     let plan: RoutePlan
     var receivers: StoredReceivers
@@ -17,10 +18,12 @@ final class StoredFanOut {
     fileprivate var byteCount = 0
 
     init(
-        _ parked: ParkedPublish, _ plan: RoutePlan, _ receivers: StoredReceivers,
+        _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
         _ progress: FanOutProgress
     ) {
-        self.parked = parked
+        record = message.record()
+        record.retain()
+        publisherHash = message.publisherHash
         self.plan = plan
         self.receivers = receivers
         self.progress = progress
@@ -34,7 +37,8 @@ final class StoredFanOut {
 ///   few receivers ───────────────────────────────> proposed; a full window pauses the publisher
 ///   many, or the topic has a queue ──> queue of the topic ──> slices, while the window has room
 /// ```
-/// A topic's messages are proposed in order, each to all its receivers before the next one starts.
+/// A queue's messages are proposed in order, each to all its receivers before the next one starts.
+/// A publisher's later messages follow it into that queue; see `QueuedPublishers`.
 /// Owned by one worker. Beyond `FanOutLimits.storedBytesMax`, no topic gets a new queue, and the
 /// worker empties a queue when it adds to it. A queue is among the waiters of `windows`, except
 /// while it is being served.
@@ -68,6 +72,7 @@ struct StoredFanOuts {
     var windows: TenantWindows<Waiter>
     private let limits: FanOutLimits
     private var queues: [Key: Queue] = [:]
+    private var publishers = QueuedPublishers()
     private var byteCount = 0
     /// A message with more stored routes may have to be queued. It is 0 while any message is.
     private(set) var queueAbove: Int
@@ -86,6 +91,14 @@ struct StoredFanOuts {
         limits.storedSlice * (1 + payloadBytes / WorkerLimits.storedSliceBytes)
     }
 
+    func hasMessages(of publisher: UInt64) -> Bool { publishers.queue(of: publisher) != nil }
+
+    func key(for message: borrowing Message, _ hash: TableHash) -> Key {
+        let earlier = publishers.queue(of: message.publisherHash)
+        let topic = hash.hash(message.topicName)
+        return Key(tenant: message.tenant, topicHash: earlier ?? topic)
+    }
+
     func mustQueue(_ key: Key, routes: Int, payloadBytes: Int) -> Bool {
         if queues[key] != nil { return true }
         if isOverLimit { return false }
@@ -102,9 +115,10 @@ struct StoredFanOuts {
         let sharesPlan =
             queue.messages.last?.plan.stored.baseAddress == message.plan.stored.baseAddress
         message.byteCount =
-            message.parked.record.count + WorkerLimits.fanOutTaskBytes
+            message.record.count + WorkerLimits.fanOutTaskBytes
             + (sharesPlan ? 0 : message.plan.byteCount)
         queue.messages.append(message)
+        publishers.add(message.publisherHash, to: key.topicHash)
         byteCount += message.byteCount
         queueAbove = 0
         return queue
@@ -112,7 +126,10 @@ struct StoredFanOuts {
 
     /// Removes the queue's first message after its last slice.
     mutating func removeFirst(of queue: Queue) {
-        byteCount -= queue.messages.removeFirst().byteCount
+        let message = queue.messages.removeFirst()
+        byteCount -= message.byteCount
+        publishers.remove(message.publisherHash)
+        message.record.release()
         if queue.messages.isEmpty { queues[queue.key] = nil }
         if queues.isEmpty { queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax) }
     }

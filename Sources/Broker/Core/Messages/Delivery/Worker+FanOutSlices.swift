@@ -15,7 +15,7 @@ import Policy
 ///            acknowledgement to the sending worker, follows the last receiver
 /// ```
 /// Each receiver costs one socket write at the end of the turn, so the slice size bounds the delay
-/// for all other clients. Order is kept only within a topic; messages of other topics can overtake.
+/// for all other clients. A publisher's later messages follow in the same queue, on any topic.
 /// A publisher that is far ahead of its receivers is paused. If the queued bytes exceed their
 /// limit, QoS 0 is dropped and counted, while QoS 1 and 2 force the oldest queue to finish
 /// immediately.
@@ -78,7 +78,8 @@ extension Worker {
 
     /// A hash collision is harmless: the colliding topics only wait for each other.
     private func laneKey(_ message: borrowing Message) -> UInt64 {
-        hash.hash(message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
+        if let earlier = fanOuts.publishers.queue(of: message.publisherHash) { return earlier }
+        return hash.hash(message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
     }
 
     private func take(
@@ -98,8 +99,7 @@ extension Worker {
             }
         }
         metrics.fanOutsSliced &+= 1
-        let task = FanOutTask(
-            record: record, tenant: message.tenant, receivers: receivers, byteCount: size)
+        let task = FanOutTask(&message, receivers: receivers, byteCount: size)
         let lane = fanOuts.append(task, key)
         sliceAbove = 0
         if lane.tasks.count >= WorkerLimits.fanOutAheadMax { pauseCurrentPublisher(lane) }
@@ -155,7 +155,13 @@ extension Worker {
     }
 
     private func finishTrain(_ lane: FanOutQueue) {
-        let done = lane.takeCompletedBatch()
+        // These have waited only for the batch. With one in each turn, they would never catch up.
+        let following = lane.tasks[lane.batchMessageCount...]
+            .prefix { $0.receivers.count <= options.fanOut.receiversAtOnce }.count
+        for task in lane.tasks[lane.batchMessageCount...].prefix(following) {
+            deliverSlice(task, 0..<task.receivers.count)
+        }
+        let done = lane.takeCompletedBatch(following: following)
         fanOuts.finished(done, of: lane)
         if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {

@@ -70,19 +70,14 @@ extension Worker {
     ) -> Bool {
         // Before `ClusterVersion.isolation`, the next connection could overtake a queued will.
         if progress.origin.isWill { return false }
-        let key = StoredFanOuts.Key(tenant: message.tenant, topicHash: hash.hash(message.topicName))
+        let key = fanOuts.stored.key(for: message, hash)
         let size = message.payload.count
         guard fanOuts.stored.mustQueue(key, routes: plan.stored.count, payloadBytes: size) else {
             return false
         }
-        var parked = ParkedPublish(
-            record: message.record(), origin: progress.origin, tenant: message.tenant)
-        parked.record.retain()
         plan.retain()
-        parked.publisherHash = message.publisherHash
-        packetOrder.park(message.publisherHash)
         if progress.waits { _ = track(&progress) }
-        let task = StoredFanOut(parked, plan, receivers, progress)
+        let task = StoredFanOut(&message, plan, receivers, progress)
         if let reading = input.reading, beginYield(sessions[reading]) {
             task.publisher = sessions[reading].ref
         }
@@ -116,7 +111,7 @@ extension Worker {
     @discardableResult
     private func storeSlice(of queue: StoredFanOuts.Queue) -> Int {
         guard let task = queue.first else { return 0 }
-        let record = task.parked.record
+        let record = task.record
         var message = Message(record: record.bytes, tenant: queue.tenant, block: record)
         let settings = tenants[queue.tenant]
         let routes = task.plan.stored.count
@@ -126,13 +121,13 @@ extension Worker {
             || routes > settings.pointee.settings.persistentFanoutBytesMax / record.count
         let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
         let count =
-            cancel(message, task.parked.origin)
+            cancel(message, task.progress.origin)
             ? 0 : storeNext(most, of: &task.receivers, &message, &task.progress)
         guard count < most else { return count }
         fanOuts.stored.removeFirst(of: queue)
         task.plan.release()
         if let publisher = task.publisher { input.waitForTurn(publisher) }
-        endWait(of: task.parked)
+        publishesRouted(of: task.publisherHash)
         if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
         return count
     }

@@ -8,8 +8,7 @@ import Retain
 ///
 /// ```
 ///   handlePublish: rate, alias, rules, permission, window
-///     -> retained? commit it in its range first (Worker+Retain), then
-///     -> publish: topic's plan known? fan out : park it until the route query returns
+///     -> publish (Worker+PublishLines)
 /// ```
 /// Every check runs before the first proposal, so a rejected publish has no side effects.
 extension Worker {
@@ -61,10 +60,10 @@ extension Worker {
             putIntoOutbox(
                 Array(message.record().bytes), packetID: packet.packetID, isRedelivery: packet.dup,
                 serial: serial, session)
-        } else if run.isOpen, !mustWaitForRetain(message, origin) {
+        } else if run.isOpen, !lines.contains(message.publisherHash) {
             routeRun(&message, origin)
         } else {
-            publish(&message, origin, from: session)
+            publish(&message, origin)
         }
     }
 
@@ -77,8 +76,8 @@ extension Worker {
         let topic = prefixedTopic(packet, bytes)
         guard let origin = origin(of: packet, topic, session) else { return }
         withMessage(packet, header, topic, bytes, session) { message in
-            if mustWaitForRetain(message, origin) {
-                publish(&message, origin, from: session)
+            if lines.contains(message.publisherHash) {
+                publish(&message, origin)
             } else if let plan = run.plan, run.changes == routing.changes {
                 fanOut(&message, plan, origin)
             } else {
@@ -360,33 +359,7 @@ extension Worker {
         }
     }
 
-    // MARK: Routing
-
-    /// Publishes a client's message. A retained message is committed first, and later messages on
-    /// its topic wait for it.
-    private func publish(
-        _ message: inout Message, _ origin: PublishOrigin, from session: SessionHandle
-    ) {
-        guard message.retain || mustWaitForRetain(message, origin) else {
-            route(&message, origin)
-            return
-        }
-        session.pointee.flags.insert(.publishedRetained)
-        if !retain(&message, origin) {
-            retainOrder.recordPaused(session.ref, RetainQueueKey(message.publisherHash))
-            pauseInput(session, for: .openPublishes)
-        }
-    }
-
-    /// Publishes a message that has no connection to pause: an outbox message, a will, or an API
-    /// publish.
-    func publish(_ message: inout Message, _ origin: PublishOrigin) {
-        if message.retain || mustWaitForRetain(message, origin) {
-            retain(&message, origin)
-        } else {
-            route(&message, origin)
-        }
-    }
+    // MARK: Outcomes
 
     /// Reports the outcome of a publish to its origin.
     func finish(_ origin: PublishOrigin, _ outcome: PublishOutcome) {

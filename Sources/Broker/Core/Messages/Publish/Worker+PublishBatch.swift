@@ -29,6 +29,7 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
         guard let plan = run.plan, !plan.isEmpty, run.changes == routing.changes, allowsBatching,
+            !lines.contains(session.pointee.publisherHash),
             !tenants.isAnyObserved || !tenants.isObserved(session.pointee.tenant),
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
@@ -82,7 +83,7 @@ extension Worker {
 
     /// Whether nothing is in progress that requires every message to be inspected.
     private var allowsBatching: Bool {
-        !overload.isShedding && !authorizations.isReauthorizing && retainOrder.isEmpty
+        !overload.isShedding && !authorizations.isReauthorizing
     }
 
     /// Collects up to `countMax` packets that match `run.first` and that these receivers can take

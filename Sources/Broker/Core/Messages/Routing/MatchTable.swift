@@ -8,7 +8,7 @@ struct MatchState {
     var parts: QueryParts
     /// `RouteResolver.cacheGeneration` when the query was opened.
     var cacheGeneration: UInt64
-    var parked: [ParkedPublish] = []
+    var parked: [WaitingPublish] = []
     /// The number of publishes that were in `parked` when the query was sent.
     var parkedCountAtSend = 0
 }

@@ -9,7 +9,7 @@ import KV
 /// leases. A publish routed then could miss a subscriber that has already received its SUBACK.
 /// While only some leases are missing, only the topics whose routes are in those ranges wait.
 ///
-/// Owned by one worker. `ParkedPublishes` bounds the bytes of the waiting publishes.
+/// Owned by one worker. `PublishLines` bounds the bytes of the waiting publishes.
 struct RouteLease {
     /// On a node that belongs to no cluster, the lease never expires.
     var expiresAt: Instant { isSuspended ? .zero : validUntil }
@@ -33,13 +33,12 @@ struct RouteLease {
     /// The latest time until which all keys have been leased. It stays valid when a range is split,
     /// because the first leader of the upper half assumes that every replica holds a lease.
     private var leasedUntil = Instant.zero
-    /// `rangeLeases` as of the last review. A publish that used a newer lease would overtake those
-    /// that the next review releases.
+    /// `rangeLeases` as of the last review. They belong to the boundaries in `ranges`.
     private var reviewedLeases: [RangeID: Instant] = [:]
     /// Whether the last review may have ended the wait of some topics.
     private var hasNewLease = false
     /// Oldest first.
-    private var waiting: [(since: Instant, publish: ParkedPublish)] = []
+    private var waiting: [(since: Instant, publish: WaitingPublish)] = []
 
     init(isClustered: Bool) {
         self.isClustered = isClustered
@@ -94,7 +93,7 @@ struct RouteLease {
         if host.isKnown { gate.review(map, registry) }
         guard isSuspended != gate.isClosed(map, registry) else { return false }
         isSuspended.toggle()
-        // Every waiting publish is looked at again, so that no later one overtakes it.
+        // Every waiting publish is looked at again.
         mapChanges = .max
         checkAt = expiresAt
         return true
@@ -117,15 +116,15 @@ struct RouteLease {
 
     // MARK: Waiting publishes
 
-    mutating func hold(_ publish: ParkedPublish, _ timers: inout TimerWheel, now: Instant) {
+    mutating func hold(_ publish: WaitingPublish, _ timers: inout TimerWheel, now: Instant) {
         waiting.append((now, publish))
         if waiting.count == 1 { armTimer(&timers) }
     }
 
     /// Returns the waiting publishes whose routes are leased at `readTime`. Follows each `review`.
-    mutating func takeReleased(at readTime: Instant) -> [ParkedPublish] {
+    mutating func takeReleased(at readTime: Instant) -> [WaitingPublish] {
         guard readTime < expiresAt || hasNewLease, !waiting.isEmpty else { return [] }
-        var released: [ParkedPublish] = []
+        var released: [WaitingPublish] = []
         waiting = waiting.filter { _, publish in
             let message = Message(record: publish.record.bytes, tenant: publish.tenant)
             if readTime >= expiresAt, !covers(message, at: readTime) { return true }
@@ -136,7 +135,7 @@ struct RouteLease {
     }
 
     /// Returns the publishes that have waited for `WorkerLimits.unleasedTimeMax`.
-    mutating func takeTimedOut(now: Instant) -> [ParkedPublish] {
+    mutating func takeTimedOut(now: Instant) -> [WaitingPublish] {
         let late = waiting.prefix { $0.since + WorkerLimits.unleasedTimeMax <= now }
         waiting.removeFirst(late.count)
         return late.map(\.publish)

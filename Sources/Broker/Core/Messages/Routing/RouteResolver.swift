@@ -174,7 +174,7 @@ struct RouteResolver: ~Copyable {
         return QueryParts(ranges: client.map.overlapping(.dist, bounds).count)
     }
 
-    mutating func park(_ publish: ParkedPublish, behind id: QueryID) {
+    mutating func park(_ publish: WaitingPublish, behind id: QueryID) {
         matches[id].parked.append(publish)
     }
 
@@ -277,7 +277,7 @@ struct RouteResolver: ~Copyable {
     // MARK: Closing queries
 
     /// Closes a query without a plan, and returns the publishes that waited for it.
-    mutating func fail(_ id: QueryID) -> [ParkedPublish] {
+    mutating func fail(_ id: QueryID) -> [WaitingPublish] {
         cache.failQuery(id)
         return matches.close(id)?.parked ?? []
     }
@@ -287,7 +287,7 @@ struct RouteResolver: ~Copyable {
     mutating func finish(
         _ id: QueryID, _ tenants: borrowing TenantRegistry, _ client: RangeClient,
         readTime: Instant
-    ) -> (plan: RoutePlan, publishes: [ParkedPublish])? {
+    ) -> (plan: RoutePlan, publishes: [WaitingPublish])? {
         guard var state = matches.close(id), let first = state.parked.first else { return nil }
         let sample = Message(record: first.record.bytes, tenant: first.tenant)
         guard case .hit(let plan) = lookup(sample) else {

@@ -9,32 +9,12 @@ import Policy
 /// the state machines if all route ranges have their home on this worker, or from one query to each
 /// range that may hold matching routes.
 extension Worker {
+    /// Routes a message whose publisher has no line.
     func route(_ message: inout Message, _ origin: PublishOrigin) {
-        if clock.readTime >= routeLease.checkAt, waitsForLease(&message, origin) { return }
+        guard clock.readTime < routeLease.checkAt else {
+            return route(&message, origin, after: searchRoutes(&message))
+        }
         route(&message, origin, by: routing.lookup(message))
-    }
-
-    private func route(
-        _ message: inout Message, _ origin: PublishOrigin, by known: RouteLookup
-    ) {
-        if message.payload.count > LargePacketGate.smallBytesMax {
-            largePackets.recordRouted(size: message.payload.count, now: now)
-        }
-        switch known {
-        case .hit(let plan): fanOut(&message, plan, origin)
-        case .pending(let id): park(&message, origin, behind: id)
-        case .miss:
-            if let plan = routing.resolveLocally(message, tenants, host, client) {
-                fanOut(&message, plan, origin)
-                plan.release()
-                return
-            }
-            guard let id = routing.openQuery(message, tenants, client) else {
-                refuseUnrouted(message, origin, .resourceExhausted)
-                return
-            }
-            park(&message, origin, behind: id)
-        }
     }
 
     /// Routes a packet and caches its plan in `run` for the matching packets that follow.
@@ -45,29 +25,85 @@ extension Worker {
         route(&message, origin, by: known)
     }
 
-    private func park(
-        _ message: inout Message, _ origin: PublishOrigin, behind id: QueryID
+    private func route(_ message: inout Message, _ origin: PublishOrigin, by known: RouteLookup) {
+        recordRouted(&message)
+        if case .hit(let plan) = known { return fanOut(&message, plan, origin) }
+        route(&message, origin, after: searchRoutes(&message, known))
+    }
+
+    @inline(__always)
+    private func route(
+        _ message: inout Message, _ origin: PublishOrigin, after search: RouteSearch
     ) {
-        let record = message.record()
-        guard parking.admit(record) else {
-            refuseUnrouted(message, origin, .resourceExhausted)
-            return
+        guard case .found(let plan) = search else { return wait(&message, origin, after: search) }
+        fanOut(&message, plan, origin)
+        plan.release()
+    }
+
+    @inline(never)
+    private func wait(_ message: inout Message, _ origin: PublishOrigin, after search: RouteSearch) {
+        let publish = join(&message, origin)
+        settle(publish, as: state(of: publish, after: search))
+    }
+
+    /// Starts the search for a publish that is in its line, at whatever place.
+    @inline(never)
+    func findRoutes(of publish: WaitingPublish, _ message: inout Message) {
+        // Routes without a lease must not be used once the lease is back; see `hasStaleRoutes`.
+        if message.qos == .atMostOnce, clock.readTime >= routeLease.expiresAt {
+            return settle(publish, as: .unrouted)
+        }
+        settle(publish, as: state(of: publish, after: searchRoutes(&message)))
+    }
+
+    @inline(never)
+    func searchRoutes(_ message: inout Message) -> RouteSearch {
+        if clock.readTime >= routeLease.checkAt, lacksLease(&message) { return .unleased }
+        recordRouted(&message)
+        return searchRoutes(&message, routing.lookup(message))
+    }
+
+    @inline(__always)
+    private func searchRoutes(_ message: inout Message, _ known: RouteLookup) -> RouteSearch {
+        switch known {
+        case .hit(let plan):
+            plan.retain()
+            return .found(plan)
+        case .pending(let id): return .queried(id)
+        case .miss:
+            if let plan = routing.resolveLocally(message, tenants, host, client) {
+                return .found(plan)
+            }
+            return routing.openQuery(message, tenants, client).map { .queried($0) } ?? .exhausted
+        }
+    }
+
+    @inline(__always)
+    private func recordRouted(_ message: inout Message) {
+        if message.payload.count > LargePacketGate.smallBytesMax {
+            largePackets.recordRouted(size: message.payload.count, now: now)
+        }
+    }
+
+    /// Returns `busy` if the publish now waits for the route lease or for a query.
+    func state(of publish: WaitingPublish, after search: RouteSearch) -> WaitingPublish.State {
+        switch search {
+        case .found(let plan): return .routed(plan, changes: routing.changes)
+        case .unleased where !lines.isOverLimit: routeLease.hold(publish, &timers, now: now)
+        case .queried(let id) where !lines.isOverLimit: routing.park(publish, behind: id)
+        case .unleased, .queried, .exhausted:
+            refuseUnrouted(publish.message(), publish.origin, .resourceExhausted)
+            return .finished
         }
         metrics.parked &+= 1
-        var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
-        parked.publisherHash = message.publisherHash
-        packetOrder.park(message.publisherHash)
-        routing.park(parked, behind: id)
-        if let reading = input.reading, isRouteBacklogHigh {
-            yieldToRoutes(sessions[reading])
-        }
+        return .busy
     }
 
     /// Whether half of the capacity for publishes that wait for routes is in use. A publisher that
     /// adds more is paused until the backlog falls. The other half is for publishes that cannot be
     /// paused.
     var isRouteBacklogHigh: Bool {
-        routing.hasManyQueries || parking.isHalfFull
+        routing.hasManyQueries || lines.isHalfFull
     }
 
     /// Rejects a message that could not be routed and has had no effect. Counts the drop and
@@ -89,47 +125,32 @@ extension Worker {
     /// Fails a route query that got no response in time. The parked publishes have had no effect
     /// and are rejected.
     func giveUp(_ id: QueryID) {
-        for parked in routing.fail(id) {
-            parking.remove(parked)
-            let message = Message(
-                record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            refuseUnrouted(message, parked.origin, .storeError)
-            endWait(of: parked)
-        }
+        for publish in routing.fail(id) { giveUp(publish) }
+    }
+
+    func giveUp(_ publish: WaitingPublish) {
+        refuseUnrouted(publish.message(), publish.origin, .storeError)
+        settle(publish, as: .finished)
     }
 
     func unpark(_ id: QueryID) {
         guard let (plan, released) = routing.finish(id, tenants, client, readTime: clock.readTime)
         else { return }
-        for parked in released {
-            parking.remove(parked)
-            var message = Message(
-                record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            if !cancel(message, parked.origin) { fanOut(&message, plan, parked.origin) }
-            endWait(of: parked)
+        let changes = routing.changes
+        for publish in released {
+            plan.retain()
+            settle(publish, as: .routed(plan, changes: changes))
         }
         plan.release()
     }
+}
 
-    /// Cleans up after a parked publish has been routed or rejected.
-    func endWait(of parked: ParkedPublish) {
-        parked.record.release()
-        packetOrder.unpark(parked.publisherHash)
-        guard departures.hasWaitingForRoutes else { return }
-        for task in departures.takeRouted(parked.publisherHash) { depart(task) }
-    }
-
-    /// Ends a publish that has waited, if it would now arrive out of order. Returns whether it did.
-    func cancel(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        if case .outbox(let task) = origin, origin.isWill, !isOutboxHome(task.publisher) {
-            // The next leader may have published the will, and admitted the next connection.
-            finish(origin, .refused(.implementationSpecificError))
-            return true
-        }
-        guard departures.isCancelled(origin) || failedBatches.contains(origin) else {
-            return false
-        }
-        refuseUnrouted(message, origin, .storeError)
-        return true
-    }
+/// The result of looking for the routes of a message.
+enum RouteSearch {
+    /// The caller owns a reference to the plan.
+    case found(RoutePlan)
+    case unleased
+    case queried(QueryID)
+    /// Too many queries are open.
+    case exhausted
 }

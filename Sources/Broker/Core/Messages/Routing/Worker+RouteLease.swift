@@ -49,19 +49,15 @@ extension Worker {
     }
 
     private func releaseLeased() {
-        for parked in routeLease.takeReleased(at: clock.readTime) {
-            parking.remove(parked)
-            var message = Message(
-                record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            if !cancel(message, parked.origin) { route(&message, parked.origin) }
-            endWait(of: parked)
+        for publish in routeLease.takeReleased(at: clock.readTime) {
+            var message = publish.message()
+            findRoutes(of: publish, &message)
         }
     }
 
-    /// Parks or rejects a message that arrives without a route lease, and returns true. Returns
-    /// false for QoS 0, which is delivered to the known subscribers, and if only a cache lease has
-    /// expired.
-    func waitsForLease(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
+    /// Whether a message must wait for the route lease. Returns false for QoS 0, which is delivered
+    /// to the known subscribers, and if only a cache lease has expired.
+    func lacksLease(_ message: inout Message) -> Bool {
         if clock.readTime < routeLease.expiresAt {
             reviewCacheLeases()
             return false
@@ -70,32 +66,14 @@ extension Worker {
             metrics.publishesStale &+= 1
             return false
         }
-        if routeLease.covers(message, at: clock.readTime) { return false }
-        let record = message.record()
-        guard parking.admit(record) else {
-            refuseUnrouted(message, origin, .resourceExhausted)
-            return true
-        }
-        metrics.parked &+= 1
-        let parked = ParkedPublish(
-            record: record, origin: origin, tenant: message.tenant,
-            publisherHash: message.publisherHash)
-        packetOrder.park(message.publisherHash)
-        routeLease.hold(parked, &timers, now: now)
-        return true
+        return !routeLease.covers(message, at: clock.readTime)
     }
 
     /// Rejects the publishes that have waited for `unleasedTimeMax`. Their messages were not
     /// delivered to anyone.
     func refuseUnleased() {
         let late = routeLease.takeTimedOut(now: now)
-        for parked in late {
-            parking.remove(parked)
-            let message = Message(
-                record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
-            refuseUnrouted(message, parked.origin, .storeError)
-            endWait(of: parked)
-        }
+        for publish in late { giveUp(publish) }
         routeLease.armTimer(&timers)
         // The clients gain from moving only if this node is the one that is behind.
         if !late.isEmpty, host.clusterView.lagging == [address.node], draining.service == .serving {

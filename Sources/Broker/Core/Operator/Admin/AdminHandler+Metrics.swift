@@ -51,7 +51,7 @@ extension AdminHandler {
         snapshot[.unmatched] = worker.metrics.unmatched
         snapshot[.queued] = worker.metrics.queued
         snapshot[.parked] = worker.metrics.parked
-        snapshot[.parkedBytes] = UInt64(worker.parking.byteCount)
+        snapshot[.parkedBytes] = UInt64(worker.lines.byteCount)
         snapshot[.strayAcknowledgements] = worker.metrics.strayAcknowledgements
         snapshot[.deliveriesSent] = worker.metrics.deliveriesSent
         snapshot[.deliveriesReceived] = worker.metrics.deliveriesReceived
@@ -167,7 +167,7 @@ extension AdminHandler {
         snapshot[.memorySubscriptions] = UInt64(worker.filters.byteCount)
         snapshot[.memoryRouteCache] = UInt64(worker.routing.cacheBytes)
         snapshot[.memoryPublishes] = UInt64(
-            worker.trackers.byteCount + worker.operations.byteCount + worker.parking.byteCount)
+            worker.trackers.byteCount + worker.operations.byteCount + worker.lines.byteCount)
         worker.host.forEachMachine { _, machine in
             if let inbox = machine as? InboxMachine {
                 snapshot[.memoryOwners] += UInt64(inbox.ownerBytes)

@@ -2,26 +2,11 @@ import Base
 import NodeAPI
 import Policy
 
-/// A retained message that is being committed, or another message that waits behind one. It is
-/// matched against subscriptions afterwards.
+/// A retained message that is being committed, or waits for the will that it has replaced.
 final class RetainTask {
-    enum State {
-        /// The message waits for its range, or for the will that it has replaced.
-        case committing
-        /// The message is routed as soon as the earlier ones of its topic are.
-        case ready
-        /// Its origin has an outcome, and it is not routed.
-        case finished
-    }
-
-    let record: SharedBlock
-    let origin: PublishOrigin
-    let queue: RetainQueueKey
-    let topicHash: UInt64
-    let tenant: TenantSlot
-    var state = State.committing
-    /// The publisher's next message on the topic; see `RetainOrdering`.
-    var next: RetainTask?
+    let publish: WaitingPublish
+    /// Its key in `PublishLine.committing`, if it has been entered there.
+    var topicHash: UInt64?
     /// Tenant quota reserved for the message until its range has accounted for it.
     var reservedTopics = 0
     var reservedBytes = 0
@@ -32,17 +17,11 @@ final class RetainTask {
     /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
     var replacedWill: (bucket: UInt16, deadline: Instant)?
 
-    init(_ message: inout Message, _ origin: PublishOrigin, topicHash: UInt64) {
-        record = message.record()
-        record.retain()
-        self.origin = origin
-        queue = RetainQueueKey(message.publisherHash, origin)
-        self.topicHash = topicHash
-        tenant = message.tenant
-    }
+    init(_ publish: WaitingPublish) { self.publish = publish }
 
-    deinit { record.release() }
-
+    var record: SharedBlock { publish.record }
+    var origin: PublishOrigin { publish.origin }
+    var tenant: TenantSlot { publish.tenant }
     var isWill: Bool { origin.isWill }
 
     func releaseQuota(_ tenants: inout TenantRegistry) {

@@ -9,39 +9,18 @@ import Retain
 /// Incoming retained messages. A message is first committed in its range and then matched against
 /// subscriptions. Every subscriber therefore sees the latest message, either by replay or live.
 ///
-/// A connection's later publishes on the same topic wait for its retained message. Other topics are
-/// not delayed.
+/// A publisher's retained messages are proposed without waiting for each other, because a lane
+/// applies them in order. Their results may arrive in any order.
 extension Worker {
-    /// Whether the message must wait because a retained message from the same publisher on the same
-    /// topic is being committed.
-    @inline(__always)
-    func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        if retainOrder.isEmpty { return false }
-        let key = RetainQueueKey(message.publisherHash, origin)
-        return retainOrder.contains(hash.hash(message.topicName), key)
-    }
-
-    /// Retains a message, or queues it behind the retained messages that are being committed on its
-    /// topic. Returns false if so much is in flight that the publisher must be paused.
-    @discardableResult
-    func retain(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
-        let task = RetainTask(&message, origin, topicHash: hash.hash(message.topicName))
-        let previous = retainOrder.append(task)
-        if message.retain {
-            commitRetained(&message, task, after: previous)
-        } else {
-            (task.state, task.coveredBytes) = (.ready, previous?.coveredBytes)
-        }
-        return retainOrder.hasRoom(after: task)
-    }
-
-    private func commitRetained(
-        _ message: inout Message, _ task: RetainTask, after previous: RetainTask?
-    ) {
+    /// Commits a retained message that has just joined its line.
+    @inline(never)
+    func retain(_ message: inout Message, _ publish: WaitingPublish) {
+        let task = RetainTask(publish)
+        let previous = replacePrevious(with: task, on: message.topicName)
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
-            return advanceRetained(task, .ready)
+            return endCommit(task, isRouted: true)
         }
         let tenant = tenants.name(of: message.tenant)
         let topic = [UInt8](message.topicName)
@@ -89,6 +68,20 @@ extension Worker {
             task.releaseQuota(&tenants)
             retainRefused(task, .storeError)
         }
+    }
+
+    /// Returns the publisher's message that is being committed on the same topic, if quotas need it.
+    private func replacePrevious(with task: RetainTask, on topic: UnsafeRawBufferPointer)
+        -> RetainTask?
+    {
+        let tenant = tenants[task.tenant]
+        guard
+            tenant.pointee.settings.totalRetainTopics != 0
+                || tenant.pointee.settings.totalRetainMessageSpaceBytes != 0
+        else { return nil }
+        let topicHash = hash.hash(topic)
+        task.topicHash = topicHash
+        return task.publish.line.committing.updateValue(task, forKey: topicHash)
     }
 
     /// Meters a retained message. Returns the exhausted rate limit, if any.
@@ -141,7 +134,7 @@ extension Worker {
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
         if task.replacedWill != nil {
             let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
-            if isDue { advanceRetained(task, .ready) } else { retryLater(.replacedWill(task)) }
+            if isDue { endCommit(task, isRouted: true) } else { retryLater(.replacedWill(task)) }
             return
         }
         task.releaseQuota(&tenants)
@@ -155,7 +148,7 @@ extension Worker {
             } else {
                 finish(task.origin, .unknown)
             }
-            advanceRetained(task, .finished)
+            endCommit(task, isRouted: false)
         case .unavailable: retainRefused(task, .storeError)
         case .done:
             let first = RetainResultDecoder.results(result)?.first
@@ -171,7 +164,7 @@ extension Worker {
                     task.replacedWill = (bucket, now + WorkerLimits.replacedWillTimeMax)
                     return queryReplacedWill(task)
                 }
-                advanceRetained(task, isRouted ? .ready : .finished)
+                endCommit(task, isRouted: isRouted)
             } else {
                 if let resource = task.exhausted { reportExhausted(resource, task) }
                 retainRefused(task, .retainRefused)
@@ -183,7 +176,7 @@ extension Worker {
     /// message overtook it, they would end up with the will, and the store with the message.
     func queryReplacedWill(_ task: RetainTask) {
         guard let (bucket, deadline) = task.replacedWill, now < deadline else {
-            return advanceRetained(task, .ready)
+            return endCommit(task, isRouted: true)
         }
         let query = InboxQuery.pendingWills(tenant: tenants.name(of: task.tenant), bucket: bucket)
         let isSent =
@@ -202,7 +195,7 @@ extension Worker {
         let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
         let isFailover = host.clusterView.outside.contains { $0 == node }
         guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
-            return advanceRetained(task, .ready)
+            return endCommit(task, isRouted: true)
         }
         let message = Message(record: task.record.bytes, tenant: task.tenant)
         let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
@@ -213,7 +206,7 @@ extension Worker {
                 .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
             }
         }
-        advanceRetained(task, .finished)
+        endCommit(task, isRouted: false)
         finishOutbox(outbox, .noMatchingSubscribers)
         outboxFannedOut(outbox)
     }
@@ -237,14 +230,14 @@ extension Worker {
             }
         }
         switch task.origin {
-        case .none: advanceRetained(task, .ready)
+        case .none: endCommit(task, isRouted: true)
         case .outbox where isRefused, .group where isRefused:
-            advanceRetained(task, .ready)
+            endCommit(task, isRouted: true)
         case .outbox, .session, .batch, .group, .admin:
             finish(
                 task.origin,
                 .refused(isRefused ? .quotaExceeded : .implementationSpecificError))
-            advanceRetained(task, .finished)
+            endCommit(task, isRouted: false)
         }
     }
 
@@ -278,19 +271,14 @@ extension Worker {
         }
     }
 
-    /// Records the result of a commit, and routes the topic's messages up to the next open one.
-    private func advanceRetained(_ task: RetainTask, _ state: RetainTask.State) {
-        task.state = state
-        while let first = retainOrder.takeFirst(like: task) {
-            guard first.state == .ready else { continue }
-            var message = Message(
-                record: first.record.bytes, tenant: first.tenant, block: first.record)
-            if !cancel(message, first.origin) { route(&message, first.origin) }
+    /// Ends a commit. A message that is not routed must have its outcome already.
+    private func endCommit(_ task: RetainTask, isRouted: Bool) {
+        let line = task.publish.line
+        if let topic = task.topicHash, line.committing[topic] === task {
+            line.committing[topic] = nil
         }
-        for publisher in retainOrder.takeResumable(after: task) {
-            withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
-        }
-        guard departures.hasWaitingForRoutes else { return }
-        for departure in departures.takeRouted(task.queue.publisherHash) { depart(departure) }
+        guard isRouted else { return settle(task.publish, as: .finished) }
+        var message = task.publish.message()
+        findRoutes(of: task.publish, &message)
     }
 }

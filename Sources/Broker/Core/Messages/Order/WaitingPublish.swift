@@ -1,0 +1,45 @@
+import Base
+import Dist
+
+/// A publish in a `PublishLine`.
+///
+/// ```
+///   retained:  commit ──> route lease ──> route query ──> routed ──> first in line ──> fan-out
+///   others:               route lease ──> route query ──> routed ──> first in line ──> fan-out
+/// ```
+/// A publish takes the steps that it needs whatever its place is, so the commits and queries of a
+/// line overlap. Only the fan-out waits for the earlier publishes.
+final class WaitingPublish {
+    enum State {
+        /// It waits for its commit or its routes, or is being fanned out.
+        case busy
+        /// It holds a reference to the plan, which was found at this `RouteResolver.changes`.
+        case routed(RoutePlan, changes: UInt64)
+        /// It looks its routes up when it is first in line.
+        case unrouted
+        /// Nothing is left to do.
+        case finished
+    }
+
+    /// The publish holds one reference.
+    let record: SharedBlock
+    let origin: PublishOrigin
+    let tenant: TenantSlot
+    let isRetained: Bool
+    let line: PublishLine
+    var state = State.busy
+
+    init(_ message: inout Message, _ origin: PublishOrigin, in line: PublishLine) {
+        record = message.record()
+        record.retain()
+        self.origin = origin
+        tenant = message.tenant
+        isRetained = message.retain
+        self.line = line
+    }
+
+    deinit { record.release() }
+
+    /// The result holds its own reference to the record.
+    func message() -> Message { Message(record: record.bytes, tenant: tenant, block: record) }
+}

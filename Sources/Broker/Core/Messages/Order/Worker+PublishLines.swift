@@ -1,0 +1,104 @@
+import Base
+import Dist
+import MQTT
+import Policy
+
+/// The one way from an accepted message to its fan-out, whatever its entrance. See `PublishLines`.
+extension Worker {
+    func publish(_ message: inout Message, _ origin: PublishOrigin) {
+        if message.retain {
+            retain(&message, join(&message, origin))
+        } else if lines.contains(message.publisherHash, origin) {
+            findRoutes(of: join(&message, origin), &message)
+        } else {
+            route(&message, origin)
+        }
+    }
+
+    /// Adds a message to its publisher's line, and pauses its connection if too much waits.
+    @inline(never)
+    func join(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
+        let publish = lines.append(&message, origin)
+        guard let reading = input.reading,
+            sessions[reading].pointee.publisherHash == publish.line.key
+        else { return publish }
+        let session = sessions[reading]
+        publish.line.connection = session.ref
+        if message.retain {
+            session.pointee.flags.insert(.publishedRetained)
+        } else if isRouteBacklogHigh {
+            yieldToRoutes(session)
+        }
+        if lines.pauses(publish.line) { pauseInput(session, for: .openPublishes) }
+        return publish
+    }
+
+    /// Ends the wait of a publish, and fans out those of its line that no longer have to wait.
+    func settle(_ publish: WaitingPublish, as state: WaitingPublish.State) {
+        publish.state = state
+        let line = publish.line
+        guard line.first === publish else { return }
+        // Receivers that are behind pause the connection as if it were being read.
+        let reading = input.reading
+        input.setReading(line.connection.flatMap { find($0)?.index })
+        while let first = line.first, release(first) { lines.removeFirst(of: line) }
+        input.setReading(reading)
+        if let paused = lines.takeResumable(of: line) {
+            withSession(paused) { resumeInput($0, from: .openPublishes) }
+        }
+        if line.first == nil { publishesRouted(of: line.key) }
+    }
+
+    /// Fans out the first publish of a line. Returns false if it still has to wait.
+    private func release(_ publish: WaitingPublish) -> Bool {
+        // The fan-out may add to the line, which must not move meanwhile.
+        switch exchange(&publish.state, with: .busy) {
+        case .busy: return false
+        case .finished: return true
+        case .unrouted:
+            var message = publish.message()
+            publish.state = state(of: publish, after: searchRoutes(&message))
+            return release(publish)
+        case .routed(let found, let changes):
+            var message = publish.message()
+            defer { found.release() }
+            guard !cancel(message, publish.origin) else { return true }
+            // An earlier message may have found a subscriber that came after this lookup.
+            if changes != routing.changes, clock.readTime < routeLease.checkAt,
+                case .hit(let current) = routing.lookup(message)
+            {
+                fanOut(&message, current, publish.origin)
+            } else {
+                fanOut(&message, found, publish.origin)
+            }
+            // A refused insert must stop its publisher before the next message overtakes it.
+            if !operations.refusedInserts.isEmpty { failRefusedInserts() }
+            return true
+        }
+    }
+
+    /// Whether some message of a publisher has not been handed to all its receivers yet.
+    func hasUnroutedPublishes(_ publisher: UInt64) -> Bool {
+        lines.contains(publisher) || fanOuts.stored.hasMessages(of: publisher)
+    }
+
+    /// Lets the closed connections of a publisher check again whether they may depart.
+    func publishesRouted(of publisher: UInt64) {
+        guard departures.hasWaitingForRoutes else { return }
+        for task in departures.takeRouted(publisher) { depart(task) }
+    }
+
+    /// Ends a publish that has waited, if it would now arrive out of order. Returns whether it did.
+    func cancel(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
+        if case .outbox(let task) = origin, origin.isWill, !isOutboxHome(task.publisher) {
+            // The next leader may have published the will, and admitted the next connection.
+            finish(origin, .refused(.implementationSpecificError))
+            return true
+        }
+        guard departures.isCancelled(origin) || failedBatches.contains(origin) else {
+            return false
+        }
+        refuseUnrouted(message, origin, .storeError)
+        return true
+    }
+}
