@@ -52,7 +52,7 @@ extension ApusNode {
             throw Failure(.unavailable, "cannot publish: the node has stopped")
         }
         let (responses, continuation) = AsyncStream.makeStream(of: AdminResponse.self)
-        let worker = AdminGateway.Target.any(BucketHash.hash(publish.message.topic))
+        let worker = AdminGateway.Target.any(publish.publisherHash)
         let ticket = gateway.ask(.publish(publish), worker) { continuation.yield($0) }
         for await response in responses { return try PublishOutcome(response, message.topic) }
         if let ticket { gateway.giveUp(ticket) }

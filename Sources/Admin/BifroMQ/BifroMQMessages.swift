@@ -82,7 +82,7 @@ enum BifroMQMessages {
         _ publish: AdminPublish, _ request: BifroMQRequest, errors: BifroMQRequest.Errors
     ) async throws -> Bool {
         // Choose the worker by topic, as `/api/v1/publish` does, to keep messages in order.
-        let worker = AdminGateway.Target.any(BucketHash.hash(publish.message.topic))
+        let worker = AdminGateway.Target.any(publish.publisherHash)
         guard
             case .published(let outcome) = try await request.send(
                 .publish(publish), worker, errors: errors)

@@ -24,11 +24,9 @@ enum PublishEndpoint {
 
     /// Returns whether the topic has a subscriber.
     static func send(_ publish: AdminPublish, _ client: AdminClient) async throws(Problem) -> Bool {
-        // Choose the worker by topic, so that messages published in order are delivered in order.
-        let topic = BucketHash.hash(publish.message.topic)
         guard
             case .published(let outcome) = try await client.queryOrThrow(
-                .publish(publish), .any(topic))
+                .publish(publish), .any(publish.publisherHash))
         else { throw Problem(.unavailable) }
         switch outcome {
         case .delivered: return true

@@ -73,12 +73,11 @@ enum BatchEndpoint {
         return key
     }
 
-    /// The topic selects the worker, which keeps the messages of one topic in order.
     private static func publish(
         _ publishes: ArraySlice<AdminPublish>, _ client: AdminClient
     ) async -> [PublishResult] {
         let responses = await client.askInOrder(
-            publishes.map { (.publish($0), .any(BucketHash.hash($0.message.topic))) })
+            publishes.map { (.publish($0), .any($0.publisherHash)) })
         return zip(publishes, responses).map { publish, response in
             if case .refused(let refusal) = response { return PublishResult(Problem(refusal)) }
             guard case .published(let outcome) = response else {

@@ -123,6 +123,11 @@ package struct AdminPublish: Equatable, Sendable {
     /// Whether the broker itself publishes the message, in which case the topic may begin with `$`.
     package var isSystem = false
 
+    /// Selects the worker for the request. One worker keeps a publisher's messages in order.
+    package var publisherHash: UInt64 {
+        MessageRecord.publisherHash(tenant: tenant.bytes, clientID: message.publisher)
+    }
+
     package init(tenant: TenantName, message: AdminMessage) {
         self.tenant = tenant
         self.message = message
