@@ -44,8 +44,13 @@ package struct FilterToken: Hashable, Sendable {
     @inlinable
     package var generation: UInt32 { UInt32(truncatingIfNeeded: rawValue &>> 32) }
 
-    /// The highest bit of the generation is a flag. The other 31 bits are the counter.
+    /// The two highest bits of the generation are flags. The other 30 bits are the counter.
     @inlinable static var smallWindowBit: UInt32 { 1 << 31 }
+    @inlinable static var otherGroupsBit: UInt32 { 1 << 30 }
+
+    /// Whether the token belongs to a group member that was in another group when it joined.
+    /// Releases before `ClusterVersion.definitions` do not set it.
+    package var hasOtherGroups: Bool { generation & Self.otherGroupsBit != 0 }
 
     /// Whether the token belongs to a group member that accepts only a few messages in flight.
     @inlinable
@@ -146,13 +151,16 @@ package struct FilterTable: ~Copyable {
     /// has its own route, so `isFirst` is always true for a new member.
     package mutating func subscribeMember(
         tenant: UInt32, filter: UnsafeRawBufferPointer, subscriber: Subscriber,
-        hasSmallWindow: Bool = false
+        hasSmallWindow: Bool = false, hasOtherGroups: Bool = false
     ) -> Change {
         var change = add(tenant, filter, subscriber, isMember: true)
-        guard change.isFirst, hasSmallWindow else { return change }
+        let flags =
+            (hasSmallWindow ? FilterToken.smallWindowBit : 0)
+            | (hasOtherGroups ? FilterToken.otherGroupsBit : 0)
+        guard change.isFirst, flags != 0 else { return change }
         let slot = Int(change.token.slot)
         arena[slots[slot]].storeBytes(
-            of: change.token.generation | FilterToken.smallWindowBit,
+            of: change.token.generation | flags,
             toByteOffset: Entry.generation, as: UInt32.self)
         change.token = token(slot)
         return change
@@ -362,8 +370,8 @@ package struct FilterTable: ~Copyable {
     private mutating func insert(
         _ tag: UInt32, _ tenant: UInt32, _ filter: UnsafeRawBufferPointer, flags: UInt8
     ) -> Int {
-        generation = (generation &+ 1) & ~FilterToken.smallWindowBit
-        // Token 0 is never issued, even when the generation wraps after about two billion filters.
+        generation = (generation &+ 1) & (FilterToken.otherGroupsBit - 1)
+        // Token 0 is never issued, even when the generation wraps after about a billion filters.
         if generation == 0 { generation = 1 }
         let handle = arena.allocate(Entry.filter + filter.count)
         let entry = arena[handle]

@@ -65,6 +65,7 @@ extension Worker {
             // The groups' inboxes may be in different ranges, and one client may be a member of
             // several groups. A queued message has not proposed its inserts yet.
             task.holdsLane = progress.tracker != nil && plan.groups.count > 1
+                && plan.groupsMayShareMember(in: sendBuffer.versions.active)
             if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }
         }

@@ -169,6 +169,27 @@ extension RoutePlan {
         group.memberCount > 1 || members[Int(group.firstMember)].options != 0
     }
 
+    /// Whether one client may be a member of several of the plan's groups. A route names only the
+    /// worker of a clean member, so its token tells whether it has joined another group before.
+    @inline(never)
+    func groupsMayShareMember(in version: ClusterVersion) -> Bool {
+        var clients: Set<UInt64> = []
+        return members.contains { member in
+            member.isStored
+                ? !clients.insert(BucketHash.hash(string(member.clientID))).inserted
+                : version < .definitions || FilterToken(member.token).hasOtherGroups
+                    && hasOtherGroup(onWorkerOf: member)
+        }
+    }
+
+    private func hasOtherGroup(onWorkerOf member: PlanMember) -> Bool {
+        let count = groups.count { group in
+            members.dropFirst(Int(group.firstMember)).prefix(Int(group.transientCount))
+                .contains { $0.address == member.address }
+        }
+        return count > 1
+    }
+
     func tag(of member: PlanMember) -> MemberTag {
         member.isStored
             ? MemberTag(storedClientID: [UInt8](string(member.clientID)))

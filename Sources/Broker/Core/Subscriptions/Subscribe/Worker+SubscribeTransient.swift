@@ -57,7 +57,8 @@ extension Worker {
                 : filters.subscribeMember(
                     tenant: tenant, filter: filter, subscriber: subscriber,
                     hasSmallWindow: session.pointee.windows.receiveMaximum
-                        < WorkerLimits.directWindowMin)
+                        < WorkerLimits.directWindowMin,
+                    hasOtherGroups: session.pointee.cold?.share?.memberships.isEmpty == false)
         }
     }
 
