@@ -47,8 +47,27 @@ extension Worker {
         if task.isForSink(index) { return .sink }
         if !outcome.isStored, outcome != .rejected, waitsForRoom(task) { return .returnToGroup }
         let policy = tenants.queuePolicy(task.tenant)
-        if isolation.isEssential(task.returning, task.tenant, policy) { return .essential }
+        if isForEssentialGroup(task) { return .essential }
         return isolation.treatment(of: task.receivers[index], task.tenant, policy, now: now)
+    }
+
+    func isForEssentialGroup(_ task: InsertTask) -> Bool {
+        if let tracker = task.tracker,
+            waitsForOnlyGroup(trackers[tracker].pointee.origin, trackers[tracker].pointee.source)
+        {
+            return true
+        }
+        return isolation.isEssential(task.returning, task.tenant, tenants.queuePolicy(task.tenant))
+    }
+
+    /// Whether the message is from a source or a sink, and only one group receives it. Such a group
+    /// counts as essential: a client would be refused if it were full, and a source can wait.
+    @inline(__always)
+    func waitsForOnlyGroup(_ origin: PublishOrigin, _ source: PublishSource?) -> Bool {
+        guard origin.isConnector, let source else { return false }
+        let plan = source.plan
+        return plan.groups.count == 1 && plan.stored.isEmpty && plan.ownTokens.isEmpty
+            && plan.addresses.isEmpty && tenants.queuePolicy(source.tenant).whenFull.slowsPublishers
     }
 
     /// Whether a message that is being returned to its group waits for room in the group's inbox.

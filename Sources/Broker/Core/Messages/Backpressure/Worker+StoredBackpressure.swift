@@ -57,7 +57,7 @@ extension Worker {
     ) {
         let (publish, tenant) = (trackers[tracker], task.tenant)
         let policy = tenants.queuePolicy(tenant)
-        let isForGroup = isolation.isEssential(task.returning, tenant, policy)
+        let isForGroup = isForEssentialGroup(task)
         let salt = UInt64(tenant.index) | (isForGroup ? 1 << 32 : 0)
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: salt) }
         if receiver == .sink, storedBackpressure[key] == nil {

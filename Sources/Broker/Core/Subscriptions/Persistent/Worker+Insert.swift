@@ -15,15 +15,16 @@ extension Worker {
     ) {
         let policy = tenants.queuePolicy(message.tenant)
         var terms = insertTerms(message.tenant, progress)
+        let isOnlyGroup = waitsForOnlyGroup(progress.origin, progress.source)
         let treatsAlike =
-            !policy.hasEssentialSubscribers
+            !isOnlyGroup && !policy.hasEssentialSubscribers
             && !isolation.budgets.hasIsolated(in: message.tenant, now: now)
         if treatsAlike || !terms.isAwaited {
             return store(
                 &message, receivers, source, terms, &progress, returning: returned, round: round)
         }
         let tenant = message.tenant
-        let isForGroup = isolation.isEssential(returned, tenant, policy)
+        let isForGroup = isOnlyGroup || isolation.isEssential(returned, tenant, policy)
         let treatments = receivers.map {
             isForGroup ? .essential : isolation.treatment(of: $0.clientID, tenant, policy, now: now)
         }

@@ -231,7 +231,9 @@ extension Worker {
         }
         switch task.origin {
         case .none: endCommit(task, isRouted: true)
-        case .outbox where isRefused, .group where isRefused:
+        // A source would repeat the message for as long as the quota lasts, and send no other.
+        case .outbox where isRefused, .group where isRefused,
+            .admin where reason == .retainRefused && task.origin.isConnector:
             endCommit(task, isRouted: true)
         case .outbox, .session, .batch, .group, .admin:
             finish(
