@@ -67,7 +67,7 @@ enum RequestEndpoint {
                 "idempotencyKeyInvalid",
                 "a reply is not kept, so a request cannot have an idempotency key; use a publish")
         }
-        guard !publish.message.topic.starts(with: "$delayed/".utf8) else {
+        guard TopicPrefix(of: publish.message.topic) != .delayed else {
             throw .member("topic", "a topic without $delayed/")
         }
         let token = Array(String(SecureRandom.uint64(), radix: 36).utf8)

@@ -67,10 +67,18 @@ enum RuleEndpoint {
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
         let caller = request.caller
-        let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
+        let (put, table) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
             let table = try checkedTable(rules, caller)
-            return (try StoredChange.checkedPut(rules, if: condition), table.warnings.messages)
+            return (try StoredChange.checkedPut(rules, if: condition), table)
         }
+        // An earlier release cannot parse such rules, and would refuse all their clients.
+        if table.needsVersion5, try await request.client.activeVersion() < .definitions {
+            throw Problem(
+                .conflict, "notFinalized",
+                "rules with listener=, $share/ or $oshare/ need cluster version 5; "
+                    + "upgrade every node, then run `apus ctl cluster finalize`")
+        }
+        let warnings = table.warnings.messages
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {
             throw .conditionFailed(subject(tenant))

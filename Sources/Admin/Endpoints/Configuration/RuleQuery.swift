@@ -16,9 +16,9 @@ struct RuleQuery: Sendable {
     private static let nameBytesMax = 4_096
 
     private let client: ClientIdentity
-    /// Without the prefix of a shared group.
-    private let topic: String
-    private let isFilter, isShared: Bool
+    /// Nil if nothing can be published to the text.
+    private let topic: ParsedTopic?
+    private let filter: ParsedTopic
     private let qos: UInt8
     private let retain: Bool
     /// The set that a draft replaces.
@@ -48,9 +48,14 @@ struct RuleQuery: Sendable {
         }
         guard let parsed else { throw .member("try.topic", "a topic or a topic filter") }
         self.client = client
-        topic = Array(bytes[parsed.filter.range]).text
-        isFilter = parsed.hasWildcard
-        isShared = parsed.share != .none
+        let syntax = request.configurationStore.syntax(of: client.tenant)
+        do throws(TopicSyntax.Fault) {
+            let isTopic = !parsed.hasWildcard && parsed.share == .none
+            topic = isTopic ? try syntax.parse(topic: bytes) : nil
+            filter = try syntax.parse(filter: bytes)
+        } catch {
+            throw .member("try.topic", "a topic or a topic filter; " + error.remedy)
+        }
         qos = try body.qos.checkedQoS().rawValue
         retain = body.retain ?? false
         set = owner == nil ? .cluster : .tenant
@@ -66,11 +71,9 @@ struct RuleQuery: Sendable {
     func answer(draft: AccessTable?) -> JSONValue {
         var trial = current
         if let draft { trial.tables[set] = draft }
-        var actions: [(name: String, action: AccessAction)] = [("connect", .connect)]
-        if !isFilter, !isShared {
-            actions.append(("publish", .publish(topic: topic, qos: qos, retain: retain)))
-        }
-        actions.append(("subscribe", .subscribe(filter: topic, qos: qos)))
+        var actions: [(name: String, action: TopicAction?)] = [("connect", nil)]
+        if topic != nil { actions.append(("publish", .publish(retain: retain))) }
+        actions.append(("subscribe", .subscribe))
         let results = actions.map { name, action -> JSONValue in
             let decision = decide(action, trial)
             let before = draft == nil ? decision : decide(action, current)
@@ -88,19 +91,23 @@ struct RuleQuery: Sendable {
         ]
     }
 
-    private func decide(_ action: AccessAction, _ trial: RuleTrial) -> RuleTrial.Decision {
-        if case .publish = action,
-            ReservedTopics.forbids(topic.utf8, clientID: client.clientID.utf8)
-        {
-            return .deniedWithoutRule
+    /// A nil action is to connect.
+    private func decide(_ action: TopicAction?, _ trial: RuleTrial) -> RuleTrial.Decision {
+        guard let action else { return trial.decide(.connect) }
+        if case .publish = action {
+            guard let topic, !ReservedTopics.forbids(topic.inner, clientID: client.clientID.utf8)
+            else { return .deniedWithoutRule }
+            return trial.decide(action, topic, qos: qos)
         }
-        let decision = trial.decide(action)
+        let decision = trial.decide(action, filter, qos: qos)
         // A subscription to one topic is useful only if its deliveries are allowed too.
-        guard decision.isPartial, !isFilter else { return decision }
-        return trial.decide(.receive(topic: topic, qos: qos))
+        guard decision.isPartial, !filter.inner.contains(where: "+#".utf8.contains) else {
+            return decision
+        }
+        return trial.decide(.receive, filter, qos: qos)
     }
 
-    private static func describe(_ decision: RuleTrial.Decision, _ action: AccessAction) -> String {
+    private static func describe(_ decision: RuleTrial.Decision, _ action: TopicAction?) -> String {
         let rules: String
         switch decision.set {
         case nil:
@@ -115,7 +122,7 @@ struct RuleQuery: Sendable {
         }
         let verdict = decision.isAllowed ? "Allowed" : "Denied"
         if let line = decision.line { return "\(verdict) by line \(line) of \(rules)." }
-        if action == .connect { return "Allowed: no rule denies it." }
+        if action == nil { return "Allowed: no rule denies it." }
         return "\(verdict) by the default of \(rules), because no line matches."
     }
 }

@@ -54,7 +54,7 @@ struct DeliveryPrediction {
     }
 
     private mutating func predict() async throws(Problem) {
-        checkPrefixes(["$delayed/"], of: [query.topic])
+        checkPrefixes([.delayed], of: [query.topic])
         if !query.topic.isEmpty { try await check(.none, query.receiver, nil, query.qos) }
         if let publisher = query.publisher { try await checkPublisher(publisher) }
         guard query.sink == nil else { return }
@@ -70,16 +70,17 @@ struct DeliveryPrediction {
         await describe(session)
         guard !query.topic.isEmpty else { return }
         let all = try await subscriptions(of: session)
-        checkPrefixes(["$exclusive/", "$queue/"], of: all.map(\.filter))
+        checkPrefixes([.exclusive, .queue], of: all.map(\.filter))
         try await follow(SubscriptionMatch(all, topic: query.topic), session)
     }
 
-    private mutating func checkPrefixes(_ prefixes: [String], of names: [[UInt8]]) {
+    private mutating func checkPrefixes(_ prefixes: [TopicPrefix], of names: [[UInt8]]) {
         for prefix in prefixes
-        where !hasExtendedTopics && names.contains(where: { $0.starts(with: prefix.utf8) }) {
+        where !hasExtendedTopics && names.contains(where: { TopicPrefix(of: $0) == prefix }) {
             add(
                 "extendedTopicsOff", .none,
-                "\(prefix) is an ordinary topic level, because the tenant has ExtendedTopics=false."
+                "\(prefix.bytes.text) is an ordinary topic level, because the tenant has "
+ + "ExtendedTopics=false."
             )
         }
     }

@@ -229,7 +229,7 @@ extension InboxMachine {
         let line = line(index)
         line.amounts.subscriptions += change
         if filter.first == 0x24,
-            filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8)
+            TopicPrefix(of: filter)?.isShared == true
         {
             line.amounts.sharedSubscriptions += change
         }

@@ -43,9 +43,22 @@ package struct AccessFileDecoder {
             }
             decoder.warnings.add(AccessTable.emptyFileWarning(path))
         }
+        decoder.warnOfGrantedGroup(path: path)
         return AccessTable(
             decoder.rules, isDefaultAllow: decoder.isDefaultAllow ?? false,
             warnings: decoder.warnings)
+    }
+
+    /// An `allow` with `$share/` only makes an exception to a later `deny`.
+    private mutating func warnOfGrantedGroup(path: String) {
+        guard let last = rules.last(where: { $0.filters.contains(where: \.namesGroup) }),
+            last.isAllowing
+        else { return }
+        warnings.add(
+            PolicyFileError(
+                path: path, line: last.line,
+                problem: "allows a group that no later rule denies, which has no effect",
+                remedy: "allow the filter after the group name"))
     }
 
     private mutating func read(_ line: TextLine) throws(PolicyFileError) {
@@ -132,11 +145,11 @@ package struct AccessFileDecoder {
     private static func filter(
         _ text: String, _ line: TextLine
     ) throws(PolicyFileError) -> FilterPattern {
-        if let filter = FilterPattern(text) { return filter }
+        if let filter = FilterPattern(text, mayNameGroup: true) { return filter }
         throw line.error(
             "\(text.excerpt) is not a valid topic filter",
             FilterPattern.isShared(text)
-                ? "remove the prefix and group name: rules apply to the filter after them"
+                ? "write $share/GROUP/FILTER, such as $share/ingest/#"
                 : "+ and # must fill a level and # must be last; write %% for a percent sign")
     }
 
@@ -190,6 +203,13 @@ package struct AccessFileDecoder {
         guard rules.count < AccessTable.rulesMax else {
             throw line.error(
                 "exceeds the limit of \(AccessTable.rulesMax) rules", "use placeholders")
+        }
+        for filter in rule.filters where filter.namesGroup {
+            // Without a filter, the rule would match no subscription, and so deny nothing.
+            let levels = filter.bytes.count { $0 == UInt8(ascii: "/") } + 1
+            guard levels > 2 || filter.bytes.last == UInt8(ascii: "#") else {
+                throw line.error("names a group without a filter", "add /# for the whole group")
+            }
         }
         if rule.retain != nil, !rule.actions.contains(.publish) {
             warnings.add(line.error("retain= applies only to publish", "remove the condition"))

@@ -39,6 +39,11 @@ package struct AccessTable: Equatable, Sendable {
         index.map { $0.highestCost / PatternTrie.rowCost } ?? Self.unindexedSizeMax
     }
 
+    /// Whether releases before `ClusterVersion.definitions` refuse the text of these rules.
+    package var needsVersion5: Bool {
+        rules.contains { $0.filters.contains(where: \.namesGroup) }
+    }
+
     /// Identifies the rules that apply to a client. Clients with the same selection have the same
     /// permissions.
     package func selection(for client: ClientIdentity) -> [Int] {

@@ -21,6 +21,9 @@ public final class CompiledPermissions: Sendable {
     private let indexed: IndexedRules?
     /// The most work for one check in indexed rules; see `RuleIndex.Group.cost`.
     package let indexCost: Int
+    private let prefixRules: PrefixRules
+    /// Whether a `deny` rule names a prefix.
+    package let deniesPrefixes: Bool
     let isDefaultAllow: Bool
     /// Whether the client may connect. True unless the first `connect` rule denies it.
     package let allowsConnect: Bool
@@ -98,6 +101,8 @@ public final class CompiledPermissions: Sendable {
         }
         let denied = indexed?.denied ?? []
         self.indexed = indexed
+        prefixRules = PrefixRules(indexed?.prefixRules ?? rules)
+        deniesPrefixes = !prefixRules.isEmpty || outer?.deniesPrefixes == true
         indexCost = (indexed?.cost ?? 0) + (outer?.indexCost ?? 0)
         self.defersToAuthoriser = defersToAuthoriser
         self.outer = outer
@@ -243,32 +248,14 @@ public final class CompiledPermissions: Sendable {
             : .denied(reason: "no rule allows it")
     }
 
-    /// Authorizes an action whose topic or filter is given as text. Used by queries and by `why`.
-    package func judge(_ action: AccessAction, of client: ClientIdentity) -> AccessVerdict {
-        client.withAccessIdentity(format: format) { identity in
-            func verdict(_ isAllowed: Bool) -> AccessVerdict {
-                isAllowed
-                    ? .allowed(needsDeliveryCheck: false)
-                    : .denied(reason: "denied by the access rules")
-            }
-            switch action {
-            case .connect: return verdict(allowsConnect)
-            case .publish(let topic, let qos, let retain):
-                return Array(topic.utf8).withRawSpan {
-                    verdict(allowsPublish($0, qos: qos, retain: retain, identity))
-                }
-            // Rules do not cover unsubscribing: a client may always remove its own subscription.
-            case .unsubscribe: return verdict(true)
-            case .receive(let topic, let qos):
-                return Array(topic.utf8).withRawSpan {
-                    verdict(allowsReceive($0, qos: qos, identity))
-                }
-            case .subscribe(let filter, let qos):
-                return Array(filter.utf8).withRawSpan {
-                    authorizeSubscribe($0, qos: qos, identity)
-                }
-            }
-        }
+    /// What the rules that name a prefix say, in this set and in those around it.
+    func prefixVerdict(
+        on action: TopicAction, _ topic: ParsedTopic, qos: UInt8, _ client: borrowing AccessIdentity
+    ) -> PrefixRules.Verdict {
+        let own = prefixRules.verdict(on: action, topic, qos: qos, masked(client))
+        if case .denied = own { return own }
+        let other = outer?.prefixVerdict(on: action, topic, qos: qos, client) ?? .allowed
+        return other == .allowed ? own : other
     }
 }
 

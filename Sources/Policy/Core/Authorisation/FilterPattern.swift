@@ -29,8 +29,8 @@ package struct FilterPattern: Equatable, Sendable {
     }
 
     /// Returns nil unless `text` is a valid topic filter after placeholder substitution. `%%` is a
-    /// literal percent sign.
-    package init?(_ text: String) {
+    /// literal percent sign. With `mayNameGroup`, `$share/` and `$oshare/` are ordinary levels.
+    package init?(_ text: String, mayNameGroup: Bool = false) {
         var bytes: [UInt8] = []
         var sample: [UInt8] = []
         var hasMark = false
@@ -55,10 +55,14 @@ package struct FilterPattern: Equatable, Sendable {
             hasMark = true
             sample.append(UInt8(ascii: "x"))
         }
+        if mayNameGroup, TopicPrefix(of: sample)?.isShared == true { sample.removeFirst() }
         guard Self.isFilter(sample) else { return nil }
         self.bytes = bytes
         self.hasMark = hasMark
     }
+
+    var namesPrefix: Bool { TopicPrefix(of: bytes) != nil }
+    var namesGroup: Bool { TopicPrefix(of: bytes)?.isShared == true }
 
     /// Whether the text begins like a shared subscription.
     static func isShared(_ text: String) -> Bool {

@@ -25,6 +25,11 @@ final class IndexedRules: Sendable {
         allowsConnect = firstConnect.map { index.rules[$0].isAllowing } ?? true
     }
 
+    /// The rules that name a prefix, in their order.
+    var prefixRules: [AccessRule] {
+        groups.flatMap { index.prefixNumbers[$0] ?? [] }.sorted().map { index.rules[$0] }
+    }
+
     /// Whether the first matching rule allows a publish, or nil if no rule matches.
     func publishVerdict(
         _ topic: RawSpan, kind: UInt8, deniesDollarTopics: Bool, _ client: borrowing AccessIdentity

@@ -49,6 +49,8 @@ final class RuleIndex: Sendable {
     let groups: [Group]
     /// The indexes of each group's rules, in ascending order.
     let numbers: [[Int]]
+    /// Those of them that name a prefix, by group. Empty unless some rule denies a prefix.
+    let prefixNumbers: [Int: [Int]]
     /// For users, clients and tenants. A group is in one of them or in `unnamed`.
     private let names: [RuleNameIndex]
     private let unnamed: [Int]
@@ -68,7 +70,17 @@ final class RuleIndex: Sendable {
                 conditions.append(key)
             }
         }
-        groups = numbers.map { Self.group($0, of: rules, rows: rows, format, &trie) }
+        var groups = numbers.map { Self.group($0, of: rules, rows: rows, format, &trie) }
+        var prefixNumbers: [Int: [Int]] = [:]
+        for group in rules.contains(where: \.deniesPrefix) ? numbers.indices : 0..<0 {
+            // `PrefixRules` reads them all.
+            for number in numbers[group] where rules[number].namesPrefix {
+                prefixNumbers[group, default: []].append(number)
+                groups[group].cost += rules[number].filters.count * PatternTrie.rowCost
+            }
+        }
+        self.groups = groups
+        self.prefixNumbers = prefixNumbers
         var (names, unnamed) = ([RuleNameIndex](repeating: RuleNameIndex(), count: 3), [Int]())
         for (group, side) in Self.rarestSides(conditions).enumerated() {
             if let side {

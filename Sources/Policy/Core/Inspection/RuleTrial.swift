@@ -27,13 +27,38 @@ package struct RuleTrial: Sendable {
     package init(_ client: ClientIdentity) { self.client = client }
 
     package func decide(_ action: AccessAction) -> Decision {
+        decide { table, outer, rules in
+            (rules.judge(action, of: client), decidingLine(of: table, action, outer))
+        }
+    }
+
+    package func decide(_ action: TopicAction, _ topic: ParsedTopic, qos: UInt8) -> Decision {
+        var parts = [AccessAction(action, topic.inner, qos: qos)]
+        if let stream = topic.streamTopic {
+            parts += [action, .receive].map { AccessAction($0, stream, qos: qos) }
+        }
+        return decide { table, outer, rules in
+            let denied = parts.first {
+                if case .denied = rules.judge($0, of: client) { true } else { false }
+            }
+            let line =
+                rules.lineDenyingPrefix(action, topic, qos: qos, of: client)
+                ?? decidingLine(of: table, denied ?? parts[0], outer)
+            return (rules.decide(action, topic, qos: qos, of: client), line)
+        }
+    }
+
+    /// `judge` gets a set, the sets around it, and both together.
+    private func decide(
+        _ judge: (AccessTable, CompiledPermissions?, CompiledPermissions) -> (AccessVerdict, Int?)
+    ) -> Decision {
         var decision = Decision()
         var outer: CompiledPermissions?
         for set in RuleSet.allCases where decision.isAllowed {
             guard let table = tables[set] else { continue }
-            let line = decidingLine(of: table, action, outer)
-            outer = compile(table, within: outer)
-            let verdict = outer?.judge(action, of: client)
+            let rules = compile(table, within: outer)
+            let (verdict, line) = judge(table, outer, rules)
+            outer = rules
             let isPartial = verdict == .allowed(needsDeliveryCheck: true)
             decision = Decision(
                 isAllowed: isPartial || verdict == .allowed(needsDeliveryCheck: false),
@@ -71,5 +96,17 @@ package struct RuleTrial: Sendable {
             }
         }
         return nil
+    }
+}
+
+extension AccessAction {
+    fileprivate init(_ action: TopicAction, _ topic: [UInt8], qos: UInt8) {
+        let text = String(decoding: topic, as: UTF8.self)
+        self =
+            switch action {
+            case .publish(let retain): .publish(topic: text, qos: qos, retain: retain)
+            case .subscribe: .subscribe(filter: text, qos: qos)
+            case .receive: .receive(topic: text, qos: qos)
+            }
     }
 }

@@ -62,6 +62,10 @@ package final class ConfigurationStore: Sendable {
     /// quorum.
     package var isCurrent: Bool { state.withLock { $0.view.isCurrent } }
 
+    package func syntax(of tenant: TenantName) -> TopicSyntax {
+        TopicSyntax(tenant, tenants.settings(for: tenant), snapshot)
+    }
+
     /// Whether this node's `authentication.order` lets stored users log in.
     package var admitsUsers: Bool {
         get { state.withLock { $0.admitsUsers } }

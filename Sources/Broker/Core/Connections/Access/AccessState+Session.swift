@@ -48,6 +48,7 @@ extension AccessState {
             guard let whole = filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
                 let subscriber = filters.subscriber(session: session.index, slot: slot)
             else { return true }
+            if permissions.deniesPrefixes, SharedName.hasPrefix(whole) { return true }
             let granted = SubscriptionOptions(rawValue: subscriber.options).maximumQoS
             let isAllowed = withIdentity(of: session, tenant: tenant) {
                 permissions.allowsAll(SharedName(whole)?.filter ?? whole, upTo: granted, $0)
@@ -64,7 +65,7 @@ extension CompiledPermissions {
         _ filter: [UInt8], upTo granted: QoS, _ identity: borrowing AccessIdentity
     ) -> Bool {
         for qos in 0...granted.rawValue {
-            let verdict = filter.withRawSpan { authorizeSubscribe($0, qos: qos, identity) }
+            let verdict = decide(.subscribe, ParsedTopic(filter), qos: qos, identity)
             if verdict != .allowed(needsDeliveryCheck: false) { return false }
         }
         return true

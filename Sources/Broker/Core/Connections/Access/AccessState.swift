@@ -12,9 +12,14 @@ final class AccessState {
     /// The name that `%u` stands for.
     let user: [UInt8]
     let safe: UInt8
-    /// Without `permissions`: rules that must allow each delivery. They cover the subscriptions
-    /// that the authorizer has granted under older rules or to an earlier connection.
-    var deliveryRules: CompiledPermissions?
+    /// Without `permissions`: the rules that the authorizer applies itself. It never sees a prefix.
+    var deferredRules: CompiledPermissions?
+    var rules: CompiledPermissions? { permissions ?? deferredRules }
+    /// `deferredRules`, if they must allow each delivery. They cover the subscriptions that the
+    /// authorizer has granted under older rules or to an earlier connection.
+    var deliveryRules: CompiledPermissions? {
+        deferredRules?.allowsEveryReceive == false ? deferredRules : nil
+    }
     /// Without `permissions`: whether the authorizer has asked to be queried for each delivery.
     var asksDeliveries = false
 

@@ -27,7 +27,7 @@ extension Worker {
             return true
         case .compiled(let permissions) where permissions.defersToAuthoriser:
             let access = state(nil, isAsked: true)
-            access.deliveryRules = permissions.allowsEveryReceive ? nil : permissions
+            access.deferredRules = permissions
             session.pointee.access = access
             return permissions.allowsConnect
         case .compiled(let permissions):
@@ -92,27 +92,24 @@ extension Worker {
         session.pointee.access?.permissions?.format == .mosquitto
     }
 
-    /// Whether the rules allow the client to subscribe. Returns true if the authorizer is queried
-    /// for each action.
-    func permitsSubscribe(
-        _ filter: RawSpan, _ qos: QoS, isShared: Bool = false, _ session: SessionHandle
+    /// Whether the rules allow an action; an authorizer may have to be asked too. Turns on the
+    /// checks of deliveries if a subscription needs them.
+    func permits(
+        _ action: TopicAction, _ topic: ParsedTopic, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
         guard isUpToDate(session) else { return false }
-        guard let access = session.pointee.access, let permissions = access.permissions else {
-            return true
-        }
-        chargeCheck(of: permissions)
-        return access.withIdentity(
-            of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
-        ) {
-            switch permissions.authorizeSubscribe(filter, qos: qos.rawValue, isShared: isShared, $0)
-            {
-            case .allowed(let needsDeliveryCheck):
-                if needsDeliveryCheck { session.pointee.flags.insert(.checksDelivery) }
-                return true
-            case .denied, .failed: return false
+        guard let access = session.pointee.access, let rules = access.rules else { return true }
+        chargeCheck(of: rules)
+        let tenant = tenants.nameBytes(of: session.pointee.tenant)
+        let verdict =
+            access.permissions == nil
+            ? rules.decide(action, topic, qos: qos.rawValue, of: access.identity)
+            : access.withIdentity(of: session, tenant: tenant) {
+                rules.decide(action, topic, qos: qos.rawValue, $0)
             }
-        }
+        guard case .allowed(let needsDeliveryCheck) = verdict else { return false }
+        if needsDeliveryCheck { session.pointee.flags.insert(.checksDelivery) }
+        return true
     }
 
     /// Whether a message may be delivered to this client. Checked only if a rule denies some of its
@@ -136,9 +133,23 @@ extension Worker {
         guard QueueRole(message.publisher).publishesReplays else {
             return authorizeDelivery(of: message.topicName, qos, session)
         }
-        return ReplayFilter.accessTopics(of: message).allSatisfy {
-            authorizeDelivery(of: $0, qos, session)
-        }
+        let origin = ReplayFilter.origin(of: message)
+        return (origin.streamTopic ?? []).withUnsafeBytes { authorizeDelivery(of: $0, qos, session) }
+            && origin.inner.withUnsafeBytes {
+                authorizeDelivery(of: $0, through: origin.kind, qos, session)
+            }
+    }
+
+    /// Checks a message that the client gets through a group or a replay.
+    func authorizeDelivery(
+        of name: UnsafeRawBufferPointer, through kind: @autoclosure () -> ParsedTopic.Kind,
+        _ qos: QoS, _ session: SessionHandle
+    ) -> Bool {
+        guard authorizeDelivery(of: name, qos, session) else { return false }
+        guard session.pointee.flags.contains(.checksDelivery),
+            session.pointee.access?.rules?.deniesPrefixes == true
+        else { return true }
+        return permits(.receive, ParsedTopic(Array(name), kind()), qos, session)
     }
 
     func authorizeDelivery(of name: UnsafeRawBufferPointer, _ qos: QoS, _ session: SessionHandle)
@@ -282,9 +293,9 @@ extension Worker {
         return true
     }
 
-    /// Enables delivery checks for a resumed persistent session. Its subscriptions were made by
-    /// earlier connections and authorized under the rules of that time.
-    func checkResumedDeliveries(_ session: SessionHandle) {
+    /// Enables delivery checks for subscriptions that the current rules have not allowed: those of
+    /// earlier connections, and those of the API. The worker of a persistent session sees neither.
+    func checkAllDeliveries(_ session: SessionHandle) {
         guard let access = session.pointee.access,
             let permissions = access.permissions ?? access.deliveryRules,
             !permissions.allowsEveryReceive

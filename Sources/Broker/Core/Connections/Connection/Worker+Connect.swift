@@ -200,7 +200,7 @@ extension Worker {
     private func keptWill(_ will: WillMessage?, _ session: SessionHandle) -> WillMessage? {
         guard let will,
             ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
-                || isDelayed(will.topic, session)
+                || will.topic.withUnsafeBytes({ isDelayed($0, session) })
         else { return will }
         dropWill(will, .invalidTopic, session)
         return nil

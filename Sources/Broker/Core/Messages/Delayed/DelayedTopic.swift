@@ -9,24 +9,19 @@ struct DelayedTopic {
     /// The longest delay. A larger number is a Unix time, at most this far from now.
     static var secondsMax: UInt64 { 42_949_669 }
 
-    let topic: [UInt8]
+    let parsed: ParsedTopic
+    var topic: [UInt8] { parsed.inner }
     private let seconds: UInt64
 
-    static func hasPrefix(_ name: some Collection<UInt8>) -> Bool {
-        name.starts(with: "$delayed/".utf8)
-    }
-
-    init?(_ name: some Collection<UInt8>, now: WallTime) {
-        let parts = name.split(
-            separator: UInt8(ascii: "/"), maxSplits: 2, omittingEmptySubsequences: false)
-        guard Self.hasPrefix(name), parts.count == 3, !parts[2].isEmpty, !Self.hasPrefix(parts[2]),
-            parts[1].allSatisfy({ $0 &- 0x30 < 10 }),
-            let seconds = Int64(String(decoding: parts[1], as: UTF8.self)),
+    /// Returns nil unless the topic has a valid delay.
+    init?(_ name: [UInt8], in tenant: UnsafeMutablePointer<TenantRecord>, now: WallTime) {
+        let syntax = TopicSyntax(tenant.pointee.name, tenant.pointee.settings, nil)
+        guard let parsed = try? syntax.parse(topic: name), case .delayed(let seconds?) = parsed.kind,
             seconds <= Self.secondsMax
-                || (seconds - Int64(now.milliseconds / 1_000)).magnitude <= Self.secondsMax
+                || (Int64(seconds) - Int64(now.milliseconds / 1_000)).magnitude <= Self.secondsMax
         else { return nil }
-        topic = Array(parts[2])
-        self.seconds = UInt64(seconds)
+        self.parsed = parsed
+        self.seconds = seconds
     }
 
     /// The topic with its two length bytes.

@@ -11,20 +11,8 @@ import Policy
 extension Worker {
     /// Whether a topic asks for a delay. Tells the operator if only the setting is missing.
     @inline(never)
-    func isDelayed(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
-        DelayedTopic.hasPrefix(name) && allowsExtendedTopic(name, session)
-    }
-
-    func allowsExtendedTopic(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
-        if tenants[session.pointee.tenant].pointee.settings.extendedTopics { return true }
-        guard events.isFirstExtendedTopic(of: session.pointee.tenant) else { return false }
-        report(.distError, session, because: .extendedTopicsOff) {
-            .dist(
-                .distError(
-                    topic: String(decoding: name, as: UTF8.self), messages: 0, code: "ordinaryTopic"
-                ))
-        }
-        return false
+    func isDelayed(_ name: UnsafeRawBufferPointer, _ session: SessionHandle) -> Bool {
+        TopicPrefix(of: name) == .delayed && allowsExtendedTopic(name, session)
     }
 
     /// Checks a PUBLISH as if it had the topic behind the prefix.
@@ -33,15 +21,18 @@ extension Worker {
         _ packet: PublishPacket, _ whole: UnsafeRawBufferPointer, _ bytes: RawSpan,
         _ session: SessionHandle
     ) {
-        guard let delayed = DelayedTopic(whole[2...], now: wallTime) else {
+        let tenant = session.pointee.tenant
+        guard let delayed = DelayedTopic(Array(whole[2...]), in: tenants[tenant], now: wallTime) else {
             return refusePublish(packet, whole, .delayInvalid, session)
         }
         delayed.prefixed.withUnsafeBytes { topic in
             if let refusal = refusal(of: packet, topic, bytes, session) {
                 return refusePublish(packet, topic, refusal, session)
             }
+            guard permits(.publish(retain: packet.retain), delayed.parsed, packet.qos, session) else {
+                return refusePublish(packet, whole, .notAuthorized, session)
+            }
             guard let origin = origin(of: packet, topic, session) else { return }
-            let tenant = session.pointee.tenant
             withMessage(packet, nil, topic, bytes, session) { message in
                 message.withStamps(
                     tenants[tenant].pointee.settings.stamps, user: session.pointee.principal

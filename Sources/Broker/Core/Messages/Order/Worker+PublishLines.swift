@@ -35,6 +35,7 @@ extension Worker {
 
     /// Ends the wait of a publish, and fans out those of its line that no longer have to wait.
     func settle(_ publish: WaitingPublish, as state: WaitingPublish.State) {
+        if case .busy = state { return }
         publish.state = state
         let line = publish.line
         guard line.first === publish else { return }

@@ -53,7 +53,7 @@ struct AdminStoredChange {
 }
 
 /// Subscribes and unsubscribes on behalf of a session. The tenant's limits apply. The filter is not
-/// authorized against the client's access rules, but those rules may still withhold messages that
+/// authorized against the client's access rules, but those rules withhold the messages that
 /// the client is denied. Retained messages are not sent.
 extension AdminHandler {
     // MARK: Persistent sessions
@@ -97,6 +97,10 @@ extension AdminHandler {
         let command: InboxCommand
         switch kind {
         case .add(var subscription):
+            guard let parsed = subscription.parse(worker.syntax(of: name.tenant)) else {
+                return respond(ticket, .refused(.filterInvalid))
+            }
+            if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
             switch subscription.granted(by: settings) {
             case .failure(let refusal): return respond(ticket, .refused(refusal))
             case .success(let options): subscription.options = options
@@ -208,9 +212,16 @@ extension AdminHandler {
             guard !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }
+            var subscription = subscription
+            guard let parsed = subscription.parse(worker.syntax(of: session.pointee.tenant)) else {
+                return respond(ticket, .refused(.filterInvalid))
+            }
             switch subscription.granted(by: settings) {
             case .failure(let refusal): respond(ticket, .refused(refusal))
             case .success(let options):
+                if !worker.permits(.subscribe, parsed, options.maximumQoS, session) {
+                    worker.checkAllDeliveries(session)
+                }
                 let task = SubscribeTask(
                     session: session.ref, packetID: 0, isSubscribe: true,
                     subscriptionID: subscription.subscriptionID)
@@ -235,6 +246,7 @@ extension AdminHandler {
             guard isFilter(filter) else {
                 return respond(ticket, .refused(.filterInvalid))
             }
+            let filter = worker.subscription(meantBy: filter, session)
             let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: false)
             task.admin = ticket
             task.entries = [

@@ -4,6 +4,16 @@ import NodeAPI
 import Policy
 
 extension AdminSubscription {
+    /// Gives a shared subscription its name. Returns nil if the prefix is not valid, or is that of
+    /// a replay, which only a client can start.
+    mutating func parse(_ syntax: TopicSyntax) -> ParsedTopic? {
+        guard let parsed = try? syntax.parse(filter: filter), parsed.streamTopic == nil else {
+            return nil
+        }
+        filter = parsed.sharedName ?? filter
+        return parsed
+    }
+
     /// Validates the subscription against the tenant's settings and returns the options that it is
     /// granted.
     func granted(by settings: TenantSettings) -> Result<SubscriptionOptions, AdminFailure> {

@@ -68,7 +68,7 @@ extension Worker {
         for packetID in result.inboundPacketIDs {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
-        if result.isSessionPresent { checkResumedDeliveries(session) }
+        if result.isStored { checkAllDeliveries(session) }
         finishConnect(
             session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }

@@ -271,6 +271,7 @@ extension Worker {
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }
+                    membership.parsedFilter = nil
                     if membership.restriction.isOutdated(session.pointee.access) {
                         reviewAccess(membership, ifSubscribable: .full, session)
                     }

@@ -25,16 +25,8 @@ extension Worker {
         guard !isAccessRevoked(session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
         else { return true }
-        let isAllowed: Bool
-        if let permissions = access.permissions {
-            let topic = RawSpan(_unsafeBytes: message.topicName)
-            isAllowed = access.withIdentity(
-                of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
-            ) { permissions.allowsReceive(topic, qos: qos.rawValue, $0) }
-        } else {
-            isAllowed =
-                !access.isAsked || authorizeDeliveryNow(message.topicText, qos, access, session)
-        }
+        let isAllowed = authorizeDelivery(
+            of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session)
         if !isAllowed, sendBuffer.versions.active >= .isolation,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {
@@ -43,14 +35,21 @@ extension Worker {
         return isAllowed
     }
 
+    func parsedFilter(of membership: GroupMembership, _ session: SessionHandle) -> ParsedTopic {
+        let parsed =
+            membership.parsedFilter
+            ?? syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
+        membership.parsedFilter = parsed
+        return parsed
+    }
+
     /// Determines a member's level of access under the current rules.
     func reviewAccess(
         _ membership: GroupMembership, ifSubscribable level: GroupMemberAccess.Level,
         _ session: SessionHandle
     ) {
-        let filter = SharedName(membership.filter)?.filter ?? membership.filter
         let qos = membership.options.maximumQoS
-        let isAllowed = filter.withRawSpan { permitsSubscribe($0, qos, isShared: true, session) }
+        let isAllowed = permits(.subscribe, parsedFilter(of: membership, session), qos, session)
         membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
         groupAcknowledgements.mark(membership)
     }

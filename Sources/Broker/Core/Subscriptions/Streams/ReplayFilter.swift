@@ -13,52 +13,46 @@ struct ReplayFilter {
     private static var slash: UInt8 { UInt8(ascii: "/") }
     private static var prefixLevels: Int { 4 }
 
+    let parsed: ParsedTopic
     let name: String
     /// Nil in the form `$stream`.
     let start: String?
     /// The filter of the original topics.
-    let inner: [UInt8]
+    var inner: [UInt8] { parsed.inner }
     /// What precedes the position in a delivered topic, or the original topic if it shows none.
     private let prefix: [UInt8]
     private let showsPosition: Bool
 
-    static func hasPrefix(_ filter: some Collection<UInt8>) -> Bool {
-        filter.first == UInt8(ascii: "$")
-            && (filter.starts(with: "$replay/".utf8) || filter.starts(with: "$stream/".utf8))
-    }
-
-    init?(_ filter: [UInt8]) {
-        let isEMQX = filter.starts(with: "$stream/".utf8)
-        let levels = filter.split(
-            separator: Self.slash, maxSplits: isEMQX ? 2 : Self.prefixLevels,
-            omittingEmptySubsequences: false)
-        guard Self.hasPrefix(filter), isEMQX || levels.count > Self.prefixLevels else { return nil }
-        name = String(decoding: levels[1], as: UTF8.self)
-        inner = levels.count == 2 ? Array("#".utf8) : Array(levels[levels.count - 1])
-        start = isEMQX ? nil : String(decoding: levels[2], as: UTF8.self)
-        showsPosition = !isEMQX && levels[3].elementsEqual("+".utf8)
-        guard isEMQX || showsPosition || levels[3].elementsEqual("-".utf8), !inner.isEmpty,
-            !SharedName.hasPrefix(inner)
-        else { return nil }
-        prefix = isEMQX ? [] : Array(filter[..<levels[showsPosition ? 3 : 4].startIndex])
+    /// Returns nil unless the filter is that of a replay.
+    init?(_ parsed: ParsedTopic) {
+        guard case .replay(let stream, let start, let showsPosition) = parsed.kind else {
+            return nil
+        }
+        self.parsed = parsed
+        name = String(decoding: stream, as: UTF8.self)
+        self.start = start.map { String(decoding: $0, as: UTF8.self) }
+        self.showsPosition = showsPosition
+        let end = Array((showsPosition ? "/" : "/-/").utf8)
+        let head = TopicPrefix.replay.bytes + stream + [Self.slash]
+        prefix = start.map { head + $0 + end } ?? []
     }
 
     /// The topic that a reader must be allowed to subscribe to.
-    var accessTopic: [UInt8] { Array("$stream/\(name)".utf8) }
+    var accessTopic: [UInt8] { parsed.streamTopic ?? [] }
 
     /// The publisher of a delivered message, which no client can have. Its last byte counts the
     /// levels before the original topic.
     var publisher: [UInt8] { [0] + accessTopic + [UInt8(start == nil ? 0 : Self.prefixLevels)] }
 
-    /// The topics that decide whether a client may get a message with such a `publisher`.
-    static func accessTopics(of message: borrowing Message) -> [UnsafeRawBufferPointer] {
-        var topic = message.topicName[...]
-        for _ in 0..<(message.publisher.last ?? 0) {
-            topic = topic.drop { $0 != slash }.dropFirst()
-        }
-        return [message.publisher.dropFirst().dropLast(), topic].map {
-            UnsafeRawBufferPointer(rebasing: $0)
-        }
+    /// The replay and the original topic of a message with such a `publisher`.
+    static func origin(of message: borrowing Message) -> ParsedTopic {
+        let topic = Array(message.topicName)
+        let name = message.publisher.dropFirst(1 + TopicPrefix.stream.bytes.count).dropLast()
+        let levels = TopicPrefix.replay.split(topic, levels: prefixLevels - 1)
+        let hasPrefix = message.publisher.last != 0 && levels.count == prefixLevels
+        return ParsedTopic(
+            hasPrefix ? levels[prefixLevels - 1] : topic,
+            .replay(stream: Array(name), start: hasPrefix ? levels[1] : nil, showsPosition: false))
     }
 
     /// Points the message's topic and properties to their delivered form, which is written to

@@ -20,16 +20,9 @@ final class ReplayRequest {
 
     /// `offset` is the user property `stream-offset`.
     init(
-        _ whole: [UInt8], offset: String?, in tenant: TenantName,
+        _ filter: ReplayFilter, offset: String?, in tenant: TenantName,
         _ configuration: StoredConfiguration, now: WallTime
     ) throws(Refusal) {
-        guard let filter = ReplayFilter(whole) else {
-            throw Refusal(
-                text:
-                    "write $replay/NAME/START/+/FILTER or $stream/NAME/FILTER, "
-                    + "outside a shared subscription"
-            )
-        }
         guard let stream = configuration.stream(filter.name, in: tenant)?.record, !stream.isDeleted
         else {
             throw Refusal(text: "the tenant has no such stream; see `apus ctl streams list`")

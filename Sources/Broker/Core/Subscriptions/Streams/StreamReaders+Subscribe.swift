@@ -10,40 +10,24 @@ import Policy
 ///   persistent -> SUBACK -> read
 /// ```
 extension StreamReaders {
-    /// The SUBSCRIBE entry for a filter with the prefix of a replay. `authorize` makes the checks
-    /// of an ordinary filter. Returns nil if the tenant has no stream, so that the filter is one.
-    func entry(
-        for whole: [UInt8], _ options: SubscriptionOptions, offset: String?,
-        _ session: SessionHandle,
-        authorize: (RawSpan) -> ReasonCode
-    ) -> SubscribeTask.Entry? {
+    /// Makes an entry of a SUBSCRIBE a replay. `offset` is the user property `stream-offset`.
+    func prepare(
+        _ entry: inout SubscribeTask.Entry, _ filter: ReplayFilter, offset: String?,
+        _ session: SessionHandle
+    ) {
+        entry.prefixed = .init(isReplay: true)
+        guard !entry.code.isFailure,
+            let configuration = worker.options.configurationStore?.snapshot
+        else { return }
+        guard mayRead(filter, entry.grantedQoS, session) else { return entry.code = .notAuthorized }
         let tenant = worker.tenants[session.pointee.tenant].pointee.name
-        guard let configuration = worker.options.configurationStore?.snapshot,
-            configuration.count(of: .stream, in: .only(tenant)) > 0
-        else { return nil }
-        var entry = SubscribeTask.Entry(
-            filter: whole, options: options, code: .topicFilterInvalid,
-            prefixed: .init(isReplay: true))
-        if let filter = ReplayFilter(whole) {
-            // Access comes first, so that a client does not learn which streams exist.
-            entry.code = filter.inner.withRawSpan(authorize)
-            let qos = entry.grantedQoS
-            guard !entry.code.isFailure else { return entry }
-            guard filter.accessTopic.withRawSpan({ worker.permitsSubscribe($0, qos, session) }),
-                mayRead(filter, qos, session)
-            else {
-                entry.code = .notAuthorized
-                return entry
-            }
-        }
         do {
             let replay = try ReplayRequest(
-                whole, offset: offset, in: tenant, configuration, now: worker.wallTime)
+                filter, offset: offset, in: tenant, configuration, now: worker.wallTime)
             entry.prefixed = .init(isReplay: true, replay: replay)
         } catch {
             entry.refuse(.topicFilterInvalid, error.text)
         }
-        return entry
     }
 
     /// The task must be waiting for its caller.

@@ -11,8 +11,7 @@ package struct SharedName {
 
     /// Whether a filter starts as a shared subscription does. It need not be valid.
     static func hasPrefix(_ filter: [UInt8]) -> Bool {
-        filter.first == 0x24
-            && (filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8))
+        filter.first == 0x24 && TopicPrefix(of: filter)?.isShared == true
     }
 
     package init?(_ whole: [UInt8]) {

@@ -66,32 +66,55 @@ extension Worker {
     ) -> SubscribeTask.Entry {
         let filter = bytes.array(entry.filter)
         let options = options(of: entry, bytes, session)
-        func check(_ filter: RawSpan) -> ReasonCode {
-            authorize(filter, options.maximumQoS, packet, settings, session)
+        var judged = SubscribeTask.Entry(filter: filter, options: options, code: .success)
+        if filter.first == UInt8(ascii: "$") {
+            judgePrefixed(&judged, entry.options, packet, bytes, settings, session)
+        } else {
+            authorize(&judged, filter, as: ParsedTopic(filter), packet, settings, session)
         }
-        if ExtendedFilter.hasPrefix(filter), allowsExtendedTopic(filter, session) {
-            guard
-                let whole = ExtendedFilter.translate(
-                    filter, tenants[session.pointee.tenant], self.options), !entry.options.noLocal
-            else {
-                return SubscribeTask.Entry(
-                    filter: filter, options: options, code: .topicFilterInvalid,
-                    prefixed: .init(refusal: ExtendedFilter.forms))
+        return judged
+    }
+
+    /// `requested` are the options as the client has sent them.
+    @inline(never)
+    private func judgePrefixed(
+        _ entry: inout SubscribeTask.Entry, _ requested: SubscriptionOptions,
+        _ packet: SubscribePacket, _ bytes: RawSpan, _ settings: TenantSettings,
+        _ session: SessionHandle
+    ) {
+        let isAlias =
+            TopicPrefix(of: entry.filter)?.isGroupAlias == true
+            && allowsExtendedTopic(entry.filter, session)
+        let parsed: ParsedTopic
+        do throws(TopicSyntax.Fault) {
+            parsed = try syntax(of: session.pointee.tenant).parse(filter: entry.filter)
+            if isAlias, requested.noLocal { throw .groupAlias }
+        } catch {
+            return entry.refuse(.topicFilterInvalid, error.remedy)
+        }
+        guard let replay = ReplayFilter(parsed) else {
+            if isAlias {
+                entry.filter = parsed.sharedName ?? entry.filter
+                entry.options = requested
             }
-            return SubscribeTask.Entry(
-                filter: whole, options: entry.options, code: whole.withRawSpan(check))
+            return authorize(&entry, entry.filter, as: parsed, packet, settings, session)
         }
-        if filter.first == UInt8(ascii: "$"),
-            ReplayFilter.hasPrefix(SharedName(filter)?.filter ?? filter),
-            (try? TopicFilter.parse(bytes, entry.filter, .protocolLimits)) != nil,
-            let replay = streamReaders().entry(
-                for: filter, options, offset: packet.userProperty("stream-offset", in: bytes),
-                session, authorize: check)
-        {
-            return replay
+        // Access comes first, so that a client does not learn which streams exist.
+        authorize(&entry, parsed.inner, as: parsed, packet, settings, session)
+        let offset = packet.userProperty("stream-offset", in: bytes)
+        streamReaders().prepare(&entry, replay, offset: offset, session)
+    }
+
+    /// Sets the SUBACK code. The tenant's limits apply to `filter`, and its rules to `parsed`.
+    private func authorize(
+        _ entry: inout SubscribeTask.Entry, _ filter: [UInt8], as parsed: ParsedTopic,
+        _ packet: SubscribePacket, _ settings: TenantSettings, _ session: SessionHandle
+    ) {
+        let requested = entry.options.maximumQoS
+        entry.code = filter.withRawSpan { grant($0, requested, packet, settings, session) }
+        if !entry.code.isFailure, !permits(.subscribe, parsed, entry.grantedQoS, session) {
+            entry.code = .notAuthorized
         }
-        return SubscribeTask.Entry(
-            filter: filter, options: options, code: check(bytes.extracting(entry.filter.range)))
     }
 
     /// A bridge must not get its own messages back, and must see which ones are retained.
@@ -126,8 +149,8 @@ extension Worker {
         }
     }
 
-    /// The SUBACK code of one filter, based on the checks that can run before any state changes.
-    private func authorize(
+    /// The SUBACK code of one filter, based on the protocol and the tenant's settings.
+    private func grant(
         _ bytes: RawSpan, _ maximumQoS: QoS, _ packet: SubscribePacket,
         _ settings: TenantSettings, _ session: SessionHandle
     ) -> ReasonCode {
@@ -152,10 +175,7 @@ extension Worker {
             if !isEnabled { return .sharedSubscriptionsNotSupported }
         }
         let qos = min(maximumQoS, QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce)
-        let code = ReasonCode.granted(qos)
-        let inner = bytes.extracting(filter.filter.range)
-        return permitsSubscribe(inner, qos, isShared: filter.share != .none, session)
-            ? code : .notAuthorized
+        return .granted(qos)
     }
 
     /// Whether one of the client's publishes is still using this packet ID. Always false in MQTT

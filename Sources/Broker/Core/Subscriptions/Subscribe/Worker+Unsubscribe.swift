@@ -27,8 +27,7 @@ extension Worker {
             let name = bytes.array(filter)
             task.entries.append(
                 SubscribeTask.Entry(
-                    filter: ExtendedFilter.subscription(
-                        name, of: session, tenants[session.pointee.tenant], options),
+                    filter: subscription(meantBy: name, session),
                     options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }

@@ -7,6 +7,7 @@ import Policy
 struct DeliveryForecast {
     let check: DeliveryCheck
     let settings: TenantSettings
+    let syntax: TopicSyntax
     let nodeLoad: NodeLoad
     /// Whether the loop of the client's connection is lagging.
     let isLoopLate: Bool
@@ -60,7 +61,7 @@ struct DeliveryForecast {
         if check.packetBytes(.v311) > settings.packetBytesMax {
             refuse("tooLarge", "it is larger than MaxUserPayloadBytes=\(settings.packetBytesMax)")
         }
-        if DelayedTopic.hasPrefix(check.topic), settings.extendedTopics {
+        if TopicPrefix(of: check.topic) == .delayed, settings.extendedTopics {
             found.append(
                 Finding(
                     "delayedTopic", .prevents,
@@ -91,10 +92,8 @@ struct DeliveryForecast {
         _ session: SessionHandle
     ) -> Finding? {
         guard let access = session.pointee.access else { return nil }
-        let action = AccessAction.publish(
-            topic: String(decoding: check.topic, as: UTF8.self), qos: check.qos.rawValue,
-            retain: false)
-        if case .denied? = access.permissions?.judge(action, of: access.identity) {
+        let topic = (try? syntax.parse(topic: check.topic)) ?? ParsedTopic(check.topic)
+        if denial(.publish(retain: false), topic, access) != nil {
             return Finding(
                 "publishDenied", .prevents,
                 "The access rules do not let the publisher publish to this topic with this QoS.")
@@ -110,21 +109,31 @@ struct DeliveryForecast {
     ) -> Finding? {
         guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
         else { return nil }
-        guard let permissions = access.permissions else {
-            guard access.isAsked else { return nil }
+        let denials = ways(session).map { denial(.receive, ParsedTopic(check.topic, $0), access) }
+        guard !denials.contains(nil), case let general?? = denials.first else {
+            guard access.permissions == nil, access.isAsked else { return nil }
             return Finding(
                 "externalAuthorizer", .mayPrevent,
                 "An external authorizer decides on each delivery.")
-        }
-        let action = AccessAction.receive(
-            topic: String(decoding: check.topic, as: UTF8.self), qos: check.qos.rawValue)
-        guard case .denied(let general) = permissions.judge(action, of: access.identity) else {
-            return nil
         }
         let reason = denial(access) ?? general
         return Finding(
             "receiveDenied", .prevents,
             "The access rules do not let the client read this topic: \(reason).")
+    }
+
+    /// The prefixes of the subscriptions through which the client would get the message.
+    private func ways(_ session: SessionHandle) -> [ParsedTopic.Kind] {
+        let groups = (session.pointee.cold?.share?.memberships ?? [])
+            .map { syntax.parse(sharedName: $0.filter) }
+            .filter { TopicMatch.matches(filter: $0.inner.span.bytes, topic: check.topic.span.bytes) }
+        return check.role == .groupMember && !groups.isEmpty ? groups.map(\.kind) : [.plain]
+    }
+
+    private func denial(_ action: TopicAction, _ topic: ParsedTopic, _ access: AccessState) -> String? {
+        let verdict = access.rules?.decide(action, topic, qos: check.qos.rawValue, of: access.identity)
+        guard case .denied(let reason)? = verdict else { return nil }
+        return reason
     }
 
     private func subscribeAccess(
