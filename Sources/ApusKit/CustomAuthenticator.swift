@@ -3,9 +3,14 @@ import Policy
 
 /// Puts the host program's authenticator in the place of the built-in methods, and keeps the bans.
 struct CustomAuthenticator: Authenticator {
-    static let replacedOptions: Set = [
+    private static let replacedOptions: Set = [
         "authentication.order", "authentication.anonymous", "authentication.passwordFile",
     ]
+
+    static func replaces(_ option: String) -> Bool {
+        replacedOptions.contains(option)
+            || option.hasPrefix("listeners.") && option.hasSuffix(".authentication")
+    }
 
     let custom: any Authenticator
     /// Must have been built from a configuration that `prepare` has changed.

@@ -52,7 +52,7 @@ package final class ExternalAccessLoader: Sendable {
         var access = ExternalAccess()
         var keySet: RemoteKeySet?
         let options = configuration.authentication
-        if options.order.contains(.jwt) {
+        if configuration.loginMethods.contains(.jwt) {
             _ = BackgroundTasks.group
             let keys = try TokenKeyFiles.read(options.jwt, warn: environment.warn)
             if !options.jwt.jwksURL.isEmpty {
@@ -62,7 +62,7 @@ package final class ExternalAccessLoader: Sendable {
             access.jwt = TokenAuthenticator(configuration, keys, keySet, environment)
             access.sources.formUnion(keys.map(\.source) + (keySet.map { [$0.source] } ?? []))
         }
-        if options.order.contains(.http) {
+        if configuration.loginMethods.contains(.http) {
             access.http = try CallbackAuthenticator(configuration, environment)
             access.sources.insert(CallbackAuthenticator.source)
         }

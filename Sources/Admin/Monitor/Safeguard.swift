@@ -38,7 +38,12 @@ enum Safeguard: Int, CaseIterable {
 
     private func isPresent(_ configuration: Configuration) -> Bool {
         switch self {
-        case .logins: !configuration.authentication.order.contains(.anonymous)
+        case .logins:
+            // A listener that is opened for this host alone does not open the cluster.
+            !configuration.listeners.contains {
+                $0.kind.isForClients && configuration.authentication(of: $0).order.contains(.anonymous)
+                    && ($0.authentication.isEmpty || configuration.authentication.anonymous == .everywhere)
+            }
         case .accessRules:
             !configuration.authorisation.file.isEmpty
                 || !configuration.authorisation.http.url.isEmpty

@@ -14,6 +14,8 @@ final class TokenAuthenticator: Authenticator {
     private let rule: TenantRule
     /// Whether a later method can check a password that is not a token.
     private let passesPasswordsOn: Bool
+    /// The same for each listener that has its own methods.
+    private let passesPasswordsOnAt: [String: Bool]
     private let keys: [TokenKey]
     private let keySet: RemoteKeySet?
     private let wallTime: @Sendable () -> WallTime
@@ -25,8 +27,11 @@ final class TokenAuthenticator: Authenticator {
     ) {
         options = configuration.authentication.jwt
         rule = configuration.tenancy.rule
-        passesPasswordsOn = configuration.authentication.order.drop { $0 != .jwt }
-            .contains { $0 != .jwt && $0 != .anonymous }
+        func passesOn(_ options: Configuration.Authentication) -> Bool {
+            options.order.drop { $0 != .jwt }.contains { $0 != .jwt && $0 != .anonymous }
+        }
+        passesPasswordsOn = passesOn(configuration.authentication)
+        passesPasswordsOnAt = configuration.listenerAuthentication.mapValues(passesOn)
         self.keys = keys
         self.keySet = keySet
         wallTime = environment.wallTime
@@ -43,7 +48,8 @@ final class TokenAuthenticator: Authenticator {
         let (place, candidates) = candidates(request)
         guard let token = candidates.first(where: TokenHeader.resemblesToken) else {
             let hasPassword = request.password?.isEmpty == false
-            if request.method == nil, passesPasswordsOn || !hasPassword { return .notMine }
+            let passesOn = passesPasswordsOnAt[request.listener] ?? passesPasswordsOn
+            if request.method == nil, passesOn || !hasPassword { return .notMine }
             return Self.refused(
                 .badUserOrPassword("the \(place) is not a JWT").naming(
                     option: "authentication.jwt.from"))

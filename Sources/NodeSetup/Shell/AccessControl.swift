@@ -15,7 +15,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     private struct Parts {
         var authenticator: any Authenticator
         var authoriser: any Authoriser
-        var options: Configuration.Authentication
+        var logins: LoginValidity
         var rule: TenantRule
         /// The bans of the last successful load.
         var loadedBans: BanTable
@@ -24,6 +24,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var warnings: [String]
         var external: ExternalAccess
         var rules: AccessTable?
+        var listeners: [String]
 
         init(
             _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
@@ -35,15 +36,17 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
             external = files.external
             rules = files.rules
+            listeners = configuration.clientListenerNames
             let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
             authoriser = StoredRulesAuthoriser(within: file, store: store)
-            options = configuration.authentication
+            logins = LoginValidity(configuration, sources: files.external.sources, passwords, store)
             loadedBans = files.bans
             bans = files.bans
             warnings =
                 files.passwords.warnings(with: configuration.authentication).messages
                 + files.bans.warnings.messages
                 + (files.rules?.warnings.messages ?? [])
+            warnings += files.rules?.listenerWarnings(configuration) ?? []
         }
     }
 
@@ -92,7 +95,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
         parser = BlockingPool(threadCount: 1, queueLimit: 1)
         store = ConfigurationStore(tenants: tenants, helper: parser)
-        store.admitsUsers = authentication.order.contains(.store)
+        store.admitsUsers = configuration.loginMethods.contains(.store)
         let pool = BlockingPool(
             threadCount: authentication.hashThreadCount(processors: processors),
             queueLimit: authentication.hashQueue)
@@ -113,9 +116,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         parts.withLock { parts in
             inspector.rule = parts.rule
             inspector.fileRules = parts.rules
+            inspector.listeners = parts.listeners
             inspector.fileBans = parts.bans
-            inspector.hasExternalLogins = parts.options.order.contains { $0 == .jwt || $0 == .http }
-            inspector.isAnonymousOnly = parts.options.order == [.anonymous]
+            inspector.hasExternalLogins = parts.logins.methods.contains { $0 == .jwt || $0 == .http }
+            inspector.isAnonymousOnly = parts.logins.methods == [.anonymous]
             inspector.hasCallback = parts.external.authoriser != nil
         }
         return inspector
@@ -135,14 +139,14 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         let fresh = Parts(configuration, files, passwords, store)
         passwords.reload(files.passwords, rule: configuration.tenancy.rule)
         parts.withLock { $0 = fresh }
-        store.admitsUsers = configuration.authentication.order.contains(.store)
+        store.admitsUsers = configuration.loginMethods.contains(.store)
         store.recordRestriction(of: nil)
     }
 
     /// Revokes passwords and adds bans according to the files that can be read.
     private func applyRevocations(_ options: Configuration.Authentication) {
         var hasChanged = false
-        if options.order.contains(.password), let table = try? Self.passwords(options) {
+        if !options.passwordFile.isEmpty, let table = try? Self.passwords(options) {
             hasChanged = passwords.revoke(accordingTo: table)
         }
         let loaded = parts.withLock { $0.loadedBans }
@@ -181,14 +185,15 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
+        if client.purpose == .queue { return parts.withLock { $0.authoriser }.permissions(for: client) }
         if let source = bans(client) {
             return .compiled(source == .file ? Self.banned : Self.bannedInStore)
         }
         guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
-        let (authoriser, options, external) = parts.withLock {
-            ($0.authoriser, $0.options, $0.external)
+        let (authoriser, logins, external) = parts.withLock {
+            ($0.authoriser, $0.logins, $0.external)
         }
-        guard isLoginValid(client, options) else { return .compiled(Self.revoked) }
+        guard logins.holds(for: client) else { return .compiled(Self.revoked) }
         if let value = client.login?.tenantValue,
             parts.withLock({ $0.rule.tenant(for: value) }) != client.tenant
         {
@@ -227,45 +232,6 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             disconnectCause: cause)
     }
 
-    /// Whether the credentials with which the client connected would still be accepted.
-    private func isLoginValid(
-        _ client: ClientIdentity, _ options: Configuration.Authentication
-    ) -> Bool {
-        if client.isFromOtherNode { return isRemoteLoginValid(client, options) }
-        return switch client.login?.method ?? .anonymous {
-        case .password(let fingerprint):
-            passwords.fingerprint(of: client.loginName) == fingerprint
-        case .external(let grant): parts.withLock { $0.external.sources.contains(grant.source) }
-        case .storedPassword(let fingerprint):
-            (options.order.contains(.store) || admitsAnonymous(client, options))
-                && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
-        case .certificate: options.order.contains(.certificate)
-        case .anonymous: admitsAnonymous(client, options)
-        }
-    }
-
-    /// Another node may have other login methods, and other salts in its password file.
-    private func isRemoteLoginValid(
-        _ client: ClientIdentity, _ options: Configuration.Authentication
-    ) -> Bool {
-        switch client.login?.method ?? .anonymous {
-        case .password:
-            !options.order.contains(.password) || passwords.fingerprint(of: client.loginName) != nil
-        case .storedPassword(let fingerprint):
-            store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
-        case .anonymous, .certificate, .external: true
-        }
-    }
-
-    /// An unverified user name counts only if anonymous is the only method.
-    private func admitsAnonymous(
-        _ client: ClientIdentity, _ options: Configuration.Authentication
-    ) -> Bool {
-        options.order.contains(.anonymous)
-            && (client.loginName.isEmpty || options.order == [.anonymous])
-            && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
-    }
-
     private func bans(_ request: AuthenticationRequest) -> BanSource? {
         let now = wallTime()
         if parts.withLock({ $0.bans }).bans(request, now) { return .file }
@@ -288,15 +254,25 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     private static func passwords(
         _ options: Configuration.Authentication
     ) throws(PolicyFileError) -> PasswordTable {
-        options.order.contains(.password)
-            ? try PolicyFiles.passwords(options.passwordFile) : PasswordTable()
+        options.passwordFile.isEmpty ? PasswordTable() : try PolicyFiles.passwords(options.passwordFile)
     }
 
     private static func authenticator(
         _ configuration: Configuration, _ passwords: PasswordAuthenticator,
         _ store: ConfigurationStore, _ external: ExternalAccess
     ) -> any Authenticator {
-        let options = configuration.authentication
+        let standard = chain(configuration.authentication, configuration, passwords, store, external)
+        let others = configuration.listenerAuthentication.mapValues {
+            chain($0, configuration, passwords, store, external)
+        }
+        guard !others.isEmpty else { return standard }
+        return ListenerAuthenticator(standard: standard, byListener: others)
+    }
+
+    private static func chain(
+        _ options: Configuration.Authentication, _ configuration: Configuration,
+        _ passwords: PasswordAuthenticator, _ store: ConfigurationStore, _ external: ExternalAccess
+    ) -> any Authenticator {
         let rule = configuration.tenancy.rule
         let stored = PasswordMethod.StoredUsers(store: store, rule: rule)
         let chain = AuthenticatorChain(
@@ -312,12 +288,12 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 case .anonymous:
                     AnonymousAuthenticator(
                         allowsRemote: options.anonymous == .everywhere,
-                        takesUsername: options.order == [.anonymous], rule: rule)
+                        takesUsername: configuration.isAnonymousOnly, rule: rule)
                 }
             })
         if options.order.contains(.store) { return chain }
         return UnlistedStoreAuthenticator(
-            inner: chain, passwords: passwords, users: stored, options: options)
+            inner: chain, passwords: passwords, users: stored, options: options, isAnonymousOnly: configuration.isAnonymousOnly)
     }
 
     private static func table(

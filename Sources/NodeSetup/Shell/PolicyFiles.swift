@@ -25,14 +25,15 @@ package enum PolicyFiles {
     /// The warnings about all files that the configuration names. A broken file has none.
     package static func warnings(_ configuration: Configuration) -> [String] {
         let authorisation = configuration.authorisation
+        let table = try? rules(authorisation.file, format: authorisation.format)
         let all: [FileWarnings?] = [
             try? passwords(configuration.authentication.passwordFile)
                 .warnings(with: configuration.authentication),
             try? bans(configuration.authentication.banFile).warnings,
-            try? rules(authorisation.file, format: authorisation.format).warnings,
+            table?.warnings,
             try? APIKeyTable.read(configuration.admin.apiKeyFile).warnings,
         ]
-        return all.flatMap { $0?.messages ?? [] }
+        return all.flatMap { $0?.messages ?? [] } + (table?.listenerWarnings(configuration) ?? [])
     }
 
     /// If the file is invalid because it belongs to another broker, the error says that.
@@ -55,6 +56,12 @@ package enum PolicyFiles {
             throw PolicyFileError(
                 path: path, problem: error.problem, remedy: "check the path and its permissions")
         }
+    }
+}
+
+extension AccessTable {
+    func listenerWarnings(_ configuration: Configuration) -> [String] {
+        warnings(ofListenersBesides: configuration.clientListenerNames, path: configuration.authorisation.file)
     }
 }
 

@@ -25,6 +25,7 @@ enum RuleCheckEndpoint {
         let question = try body.try.map { body throws(Problem) in
             try RuleQuery(body, about: tenant, request)
         }
+        let inspector = request.inspector
         let result = try await SlowWork.run(for: caller) { () throws(Problem) -> JSONValue in
             var table: AccessTable?
             do throws(Problem) {
@@ -36,7 +37,7 @@ enum RuleCheckEndpoint {
             }
             return .fields([
                 "valid": .flag(true), "ruleCount": table.map { .integer($0.rules.count) },
-                "warnings": .list(table?.warnings.messages.map(located) ?? []),
+                "warnings": .list(table.map(inspector.warnings)?.map(located) ?? []),
                 "trial": question?.answer(draft: table),
             ])
         }

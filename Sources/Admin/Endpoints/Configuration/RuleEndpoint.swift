@@ -78,7 +78,7 @@ enum RuleEndpoint {
                 "rules with listener=, $share/ or $oshare/ need cluster version 5; "
                     + "upgrade every node, then run `apus ctl cluster finalize`")
         }
-        let warnings = table.warnings.messages
+        let warnings = request.inspector.warnings(about: table)
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {
             throw .conditionFailed(subject(tenant))

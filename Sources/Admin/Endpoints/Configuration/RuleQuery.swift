@@ -7,7 +7,7 @@ import Policy
 struct RuleQuery: Sendable {
     struct Body: Decodable {
         let topic: String
-        let client, user, tenant, address: String?
+        let client, user, tenant, address, listener: String?
         let qos: Int?
         let retain: Bool?
     }
@@ -28,7 +28,7 @@ struct RuleQuery: Sendable {
 
     /// `owner` is the tenant of the draft, or nil for the cluster's rules.
     init(_ body: Body, about owner: TenantName?, _ request: AdminRequest) throws(Problem) {
-        for (name, text) in [("topic", body.topic), ("client", body.client), ("user", body.user)]
+        for (name, text) in [("topic", body.topic), ("client", body.client), ("user", body.user), ("listener", body.listener)]
         where (text?.utf8.count ?? 0) > Self.nameBytesMax {
             throw .member("try.\(name)", "a text of at most \(Self.nameBytesMax) bytes")
         }
@@ -37,7 +37,7 @@ struct RuleQuery: Sendable {
         let inspector = request.inspector
         let client = inspector.identity(
             login: body.user ?? "", in: try request.tenant(named: body.tenant ?? owner?.text),
-            clientID: body.client ?? "", address: address)
+            clientID: body.client ?? "", address: address, listener: body.listener ?? "")
         try request.caller.require(tenant: client.tenant)
         if let owner, client.tenant != owner {
             throw .member("try", "a client of tenant '\(owner)', not of '\(client.tenant)'")
@@ -84,6 +84,10 @@ struct RuleQuery: Sendable {
                 "line": decision.isPartial ? nil : decision.line.map { .integer($0) },
                 "text": .text(Self.describe(decision, action)),
             ])
+        }
+        var notes = notes
+        if client.listener == "", trial.tables.values.contains(where: \.namesListeners) {
+            notes.append("No listener was given, so the rules with listener= were left out.")
         }
         return [
             "tenant": .text(client.tenant.text), "user": .text(client.user),

@@ -103,7 +103,8 @@ function trialCard(draft, query) {
       grid("fields", input("User", "user", { value: query.user }), input("Client ID", "client")),
       input("Topic or filter", "topic", { required: true }),
       disclosure("More conditions",
-        !draft.tenant && tenantInput(undefined), input("Address", "address"), qosSelect(),
+        !draft.tenant && tenantInput(undefined), input("Address", "address"),
+        input("Listener", "listener"), qosSelect(),
         checkbox("Retain", "retain")),
       row(submitButton("Try", { style: undefined }), el("small", {}, "With unsaved changes."))),
     result);

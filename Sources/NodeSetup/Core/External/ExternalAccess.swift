@@ -20,7 +20,7 @@ package struct ExternalAccess: Sendable {
         _ configuration: Configuration, with loader: Loader?
     ) throws(PolicyFileError) -> ExternalAccess {
         if let loader { return try loader(configuration).get() }
-        let order = configuration.authentication.order
+        let order = configuration.loginMethods
         if order.contains(.jwt) || order.contains(.http)
             || !configuration.authorisation.http.url.isEmpty
         {

@@ -7,7 +7,7 @@ enum ExternalAccessRules {
         func require(_ holds: Bool, _ problem: String) {
             if !holds { problems.append(("authentication.order", problem)) }
         }
-        if options.order.contains(.jwt) {
+        if configuration.loginMethods.contains(.jwt) {
             require(
                 options.jwt.hasKeys,
                 "authentication.jwt: set secretFile, publicKeyFiles or jwksURL when "
@@ -17,7 +17,7 @@ enum ExternalAccessRules {
                 !options.jwt.hasKeys,
                 "authentication.order: add 'jwt'; otherwise authentication.jwt is never used")
         }
-        if options.order.contains(.http) {
+        if configuration.loginMethods.contains(.http) {
             require(
                 !options.http.url.isEmpty,
                 "authentication.http.url: is required when authentication.order contains 'http'")

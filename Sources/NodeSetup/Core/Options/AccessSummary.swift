@@ -5,7 +5,7 @@ package enum AccessSummary {
     /// Returns one line about authentication and one about authorization.
     package static func lines(_ configuration: Configuration) -> [String] {
         let authentication = configuration.authentication
-        let methods = authentication.order.map { method in
+        func describe(_ method: Configuration.AuthenticationMethod) -> String {
             switch method {
             case .password: "password (\(authentication.passwordFile))"
             case .store: "store"
@@ -15,11 +15,16 @@ package enum AccessSummary {
             case .anonymous: "anonymous (\(authentication.anonymous.rawValue))"
             }
         }
+        var methods = authentication.order.map(describe).joined(separator: ", ")
+        for listener in configuration.listeners where !listener.authentication.isEmpty {
+            methods += "; listener \(listener.name): "
+            methods += listener.authentication.map(describe).joined(separator: ", ")
+        }
         let bans = authentication.banFile.isEmpty ? "" : "; bans in \(authentication.banFile)"
         let rules = configuration.authorisation
         let hasCallback = !rules.http.url.isEmpty
         return [
-            "authentication: " + methods.joined(separator: ", ") + bans,
+            "authentication: " + methods + bans,
             rules.file.isEmpty
                 ? hasCallback
                     ? "authorisation: HTTP callback"
@@ -35,7 +40,7 @@ package enum AccessSummary {
     package static func warnings(_ configuration: Configuration) -> [String] {
         configuration.listeners.flatMap { listener in
             [
-                admission(listener, configuration.authentication), unusedTLS(listener),
+                admission(listener, configuration.authentication(of: listener)), unusedTLS(listener),
                 proxiedAPI(listener, configuration.admin),
             ].compactMap { $0 }
         } + ExternalAccessRules.warnings(configuration)
@@ -68,7 +73,9 @@ package enum AccessSummary {
                 ? "it does not request a client certificate, which authentication.order requires"
                 : "set authentication.order: [store] and add users with 'apus ctl users set', "
                     + "or set authentication.anonymous: everywhere"
-        return "listener \(listener.name) refuses \(clients): \(remedy)"
+        let option = "listeners.\(listener.name).authentication"
+        let note = listener.authentication.isEmpty ? "" : " (\(option) replaces that order)"
+        return "listener \(listener.name) refuses \(clients): \(remedy)\(note)"
     }
 
     private static func unusedTLS(_ listener: ListenerConfiguration) -> String? {

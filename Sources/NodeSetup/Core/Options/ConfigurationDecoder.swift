@@ -329,13 +329,13 @@ extension ConfigurationDecoder {
                 origin("authentication.order"),
                 "authentication.order: must list at least one method")
         }
-        if authentication.order.contains(.password), authentication.passwordFile.isEmpty {
+        if configuration.loginMethods.contains(.password), authentication.passwordFile.isEmpty {
             fail(
                 origin("authentication.order"),
                 "authentication.passwordFile: is required when authentication.order contains "
                     + "'password'")
         }
-        if !authentication.passwordFile.isEmpty, !authentication.order.contains(.password) {
+        if !authentication.passwordFile.isEmpty, !configuration.loginMethods.contains(.password) {
             fail(
                 origin("authentication.passwordFile"),
                 "authentication.order: add 'password'; otherwise the password file is never used")
@@ -376,6 +376,13 @@ extension ConfigurationDecoder {
         let path = "listeners.\(listener.name)"
         let mark = origin(path)
         warnIfCleared("\(path).tenant", listener.tenant, "the listener selects no tenant")
+        if let mark = outcome.origins["\(path).authentication"], listener.authentication.isEmpty {
+            outcome.warnings.append(
+                OptionError(mark, "\(path).authentication: is empty, so authentication.order applies"))
+        }
+        if !listener.authentication.isEmpty, !listener.kind.isForClients {
+            fail(mark, "\(path).authentication: applies only to listeners for MQTT clients")
+        }
         if listener.usesTLS {
             if listener.certificates.isEmpty {
                 fail(mark, "\(path).certificates: is required for TLS")

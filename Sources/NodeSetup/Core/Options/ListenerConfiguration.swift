@@ -50,6 +50,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var endpoint: SeedAddress
     /// The default tenant of the listener's clients, or empty for none.
     package var tenant = ""
+    /// The login methods. If empty, `authentication.order` applies.
+    package var authentication: [Configuration.AuthenticationMethod] = []
     package var backlog = 4_096
     // For these limits, 0 means unlimited.
     package var connections = 0

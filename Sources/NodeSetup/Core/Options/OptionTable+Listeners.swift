@@ -19,6 +19,11 @@ extension OptionTable {
             "tenant", \.tenant, "a tenant name", .restart,
             "The tenant of clients whose user name and certificate do not specify one."
         ) { TenantName($0) != nil },
+        .list(
+            "authentication", \.authentication,
+            "password, store, certificate, jwt, http, anonymous", .reload,
+            "Authentication methods for this listener, in place of `authentication.order`.",
+            print: \.rawValue, parse: { .init(rawValue: $0) }),
         .integer(
             "backlog", \.backlog, 1...65_535, .restart,
             "Length of the kernel's accept queue (listen backlog)."),

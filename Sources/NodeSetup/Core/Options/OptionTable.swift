@@ -153,7 +153,7 @@ package enum OptionTable {
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,
             "Where anonymous clients may connect from. Their user name is used only if "
-                + "`anonymous` is the only method in `order`."),
+                + "`anonymous` is the only method of all listeners and of `order`."),
         .text(
             "authentication.passwordFile", \.authentication.passwordFile, "a path", .reload,
             "Password file, created by `apus passwd`. mosquitto password files are also accepted."),

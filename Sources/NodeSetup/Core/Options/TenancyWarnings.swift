@@ -3,8 +3,8 @@ enum TenancyWarnings {
     static func all(
         _ configuration: Configuration, _ origins: [String: OptionOrigin]
     ) -> [OptionError] {
-        let (tenancy, order) = (configuration.tenancy, configuration.authentication.order)
-        var warnings = otherCases(tenancy, origins) + emptied(configuration.authentication, origins)
+        let (tenancy, order) = (configuration.tenancy, configuration.loginMethods)
+        var warnings = otherCases(tenancy, origins) + emptied(configuration, origins)
         func warn(_ option: String, unless isUsed: Bool, needs remedy: String) {
             guard !isUsed, let mark = origins[option] else { return }
             warnings.append(OptionError(mark, "\(option): has no effect without \(remedy)"))
@@ -23,8 +23,9 @@ enum TenancyWarnings {
 
     /// Finds the checks that were set to `""`, as by an unset variable in a template.
     private static func emptied(
-        _ options: Configuration.Authentication, _ origins: [String: OptionOrigin]
+        _ configuration: Configuration, _ origins: [String: OptionOrigin]
     ) -> [OptionError] {
+        let options = configuration.authentication
         let (jwt, fields) = (options.jwt, options.http.fields)
         let checks: [(Configuration.AuthenticationMethod, String, Bool)] = [
             (.jwt, "issuer", jwt.issuers.isEmpty), (.jwt, "audience", jwt.audiences.isEmpty),
@@ -36,7 +37,7 @@ enum TenancyWarnings {
         ]
         return checks.compactMap { method, name, isEmpty in
             let path = "authentication.\(method.rawValue).\(name)"
-            guard isEmpty, options.order.contains(method), let mark = origins[path] else {
+            guard isEmpty, configuration.loginMethods.contains(method), let mark = origins[path] else {
                 return nil
             }
             return OptionError(

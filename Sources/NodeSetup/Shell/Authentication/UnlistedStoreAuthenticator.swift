@@ -13,6 +13,7 @@ struct UnlistedStoreAuthenticator: Authenticator {
     let passwords: PasswordAuthenticator
     let users: PasswordMethod.StoredUsers
     let options: Configuration.Authentication
+    let isAnonymousOnly: Bool
 
     var methods: [String] { inner.methods }
 
@@ -20,7 +21,7 @@ struct UnlistedStoreAuthenticator: Authenticator {
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         guard isStoredUser(request) else { return inner.authenticate(request, completion) }
-        if options.order == [.anonymous], options.anonymous == .everywhere || request.isLocal {
+        if isAnonymousOnly, options.anonymous == .everywhere || request.isLocal {
             return PasswordMethod(passwords: passwords, stored: users)
                 .authenticate(request, completion)
         }

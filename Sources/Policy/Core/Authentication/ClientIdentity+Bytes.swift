@@ -6,6 +6,7 @@ import Base
 ///   node u64 | user bytes32 | flags u8 (1 superuser, 2 address) | [address 16 bytes]
 ///   | count u32 | (name bytes32, value bytes32) ... | method u8
 ///   | [number u64 | login bytes32 | flags u8 (1 prefix, 2 value) | [tenant value bytes32]]
+///   | [listener bytes32, from `ClusterVersion.definitions`]
 /// ```
 /// The rules of a token or callback are left out. They cannot change, and have allowed the will.
 extension ClientIdentity {
@@ -30,6 +31,7 @@ extension ClientIdentity {
             append(name)
             append(value)
         }
+        defer { listener.map(append) }
         guard let login else { return writer.append(StoredMethod.absent.rawValue) }
         let (method, number): (StoredMethod, UInt64) =
             switch login.method {
@@ -71,7 +73,8 @@ extension ClientIdentity {
             principal.login = login
         }
         self.init(principal, clientID: clientID, address: address)
-        isFromOtherNode = acceptedBy != node
+        if reader.remaining > 0 { listener = try Self.text(bytes, &reader) }
+        if acceptedBy != node { purpose = .willOfOtherNode }
     }
 
     private static func method(

@@ -173,6 +173,12 @@ package struct AccessFileDecoder {
                 "\(text.excerpt) begins or ends with a comma",
                 "separate actions with a comma and topic filters with a space. \(Self.quoteHint)")
         }
+        if !isOnlyFilter, text.lowercased().hasPrefix("listener"), !text.contains("/") {
+            warnings.add(
+                line.error(
+                    "\(text.excerpt) is read as a topic filter",
+                    "for a condition, write listener=NAME. \(Self.quoteHint)"))
+        }
         if text.contains(",") || text.contains("*") || text.contains("{") {
             warnings.add(
                 line.error(

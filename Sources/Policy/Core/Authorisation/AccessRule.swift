@@ -56,6 +56,7 @@ package struct AccessRule: Equatable, Sendable {
     package var users: [NamePattern] = []
     package var clients: [NamePattern] = []
     package var tenants: [NamePattern] = []
+    package var listeners: [NamePattern] = []
     package var networks: [IPNetwork] = []
     /// Bit n is set if the rule applies to QoS n.
     package var qosMask = AccessRule.everyQoS
@@ -85,7 +86,10 @@ package struct AccessRule: Equatable, Sendable {
         let isInNetwork =
             networks.isEmpty
             || client.address.map { address in networks.contains { $0.contains(address) } } ?? false
-        return user.isNamed(by: self) && isInNetwork && holds(clients, client.clientID)
+        // An unknown listener may be any, so it gets every denial and no permission.
+        let isAtListener =
+            listeners.isEmpty || client.listener.map { holds(listeners, $0) } ?? !isAllowing
+        return user.isNamed(by: self) && isInNetwork && isAtListener && holds(clients, client.clientID)
             && holds(tenants, client.tenant.text)
     }
 
@@ -107,7 +111,7 @@ package struct AccessRule: Equatable, Sendable {
     /// The conditions on users, clients and tenants, in this order.
     var namePatterns: [[NamePattern]] { [users, clients, tenants] }
 
-    var conditionCount: Int { users.count + clients.count + tenants.count + networks.count }
+    var conditionCount: Int { users.count + clients.count + tenants.count + networks.count + listeners.count }
 
     /// A measure of the rule's memory and of the time to evaluate it; 2 for a simple rule.
     var size: Int { filters.reduce(1 + conditionCount / 4) { $0 + 1 + $1.bytes.count / 64 } }

@@ -41,7 +41,27 @@ package struct AccessTable: Equatable, Sendable {
 
     /// Whether releases before `ClusterVersion.definitions` refuse the text of these rules.
     package var needsVersion5: Bool {
-        rules.contains { $0.filters.contains(where: \.namesGroup) }
+        namesListeners || rules.contains { $0.filters.contains(where: \.namesGroup) }
+    }
+
+    package var namesListeners: Bool { rules.contains { !$0.listeners.isEmpty } }
+
+    /// Finds the `listener=` conditions that may be misspelt, because none of a node's listeners
+    /// matches. Other nodes may have other listeners, and a node without any cannot tell.
+    package func warnings(ofListenersBesides names: [String], path: String) -> [String] {
+        var warnings = FileWarnings()
+        for rule in rules where !names.isEmpty {
+            let isKnown = rule.listeners.allSatisfy { pattern in
+                names.contains { pattern.matches(ExactName($0)) }
+            }
+            guard !isKnown else { continue }
+            warnings.add(
+                PolicyFileError(
+                    path: path, line: rule.line,
+                    problem: "listener= names a listener that this node does not have",
+                    remedy: "its listeners are " + names.joined(separator: ", ")))
+        }
+        return warnings.messages
     }
 
     /// Identifies the rules that apply to a client. Clients with the same selection have the same

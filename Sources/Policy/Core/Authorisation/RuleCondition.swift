@@ -6,6 +6,7 @@ enum RuleCondition: String, CaseIterable {
     case client
     case tenant
     case network
+    case listener
     case qos
     case retain
 
@@ -49,7 +50,8 @@ enum RuleCondition: String, CaseIterable {
         let isPlural = levels.count > 1 && ["users", "clients"].contains(levels[0])
         let hasWildcard = levels.dropFirst().contains { ["+", "#", "%c", "%u", "%t"].contains($0) }
         if isPlural || hasWildcard { return nil }
-        return allCases.first { condition in
+        // Earlier releases have stored rules with filters such as `listeners/status`.
+        return allCases.filter { $0 != .listener }.first { condition in
             let count = condition.rawValue.count
             guard String(filter.unicodeScalars.prefix(count)).lowercased() == condition.rawValue
             else { return false }
@@ -81,6 +83,7 @@ enum RuleCondition: String, CaseIterable {
         case .user: rule.users += try names(items, isQuoted: isQuoted, line)
         case .client: rule.clients += try names(items, isQuoted: isQuoted, line)
         case .tenant: rule.tenants += try Self.tenants(items, line)
+        case .listener: rule.listeners += try names(items, isQuoted: isQuoted, line)
         case .network: rule.networks += try Self.networks(items, line)
         case .qos: rule.qosMask = try Self.qosMask(items, line)
         case .retain:

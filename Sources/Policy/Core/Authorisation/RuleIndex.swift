@@ -27,6 +27,8 @@ final class RuleIndex: Sendable {
         /// The patterns for users, clients and tenants.
         let names: [[[UInt8]]]
         let networks: [IPNetwork]
+        let listeners: [[UInt8]]
+        let allowsAtListener: Bool
         /// See `RuleUser`.
         let allowsQualifiedUser: Bool
         var pattern: [UInt8] = []
@@ -34,6 +36,8 @@ final class RuleIndex: Sendable {
         init(_ rule: AccessRule) {
             names = rule.namePatterns.map { $0.map(\.bytes) }
             networks = rule.networks
+            listeners = rule.listeners.map(\.bytes)
+            allowsAtListener = rule.isAllowing && !rule.listeners.isEmpty
             allowsQualifiedUser = rule.isAllowing && rule.users.contains(where: \.hasSlash)
             if rule.isMosquittoPattern, let bytes = rule.filters.first?.bytes {
                 pattern = [

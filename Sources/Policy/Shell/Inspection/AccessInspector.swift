@@ -10,6 +10,8 @@ package struct AccessInspector: Sendable {
     /// Whether `anonymous` is the only method, so that a client may claim most names.
     package var isAnonymousOnly = false
     package var fileRules: AccessTable?
+    /// The names of the node's listeners for clients.
+    package var listeners: [String] = []
     package var fileBans = BanTable()
     /// Whether the password file has a user name.
     package var isInPasswordFile: @Sendable (String) -> Bool = { _ in false }
@@ -43,13 +45,13 @@ package struct AccessInspector: Sendable {
 
     /// A client that has logged in as `login`. `tenant` applies unless that name has a prefix.
     package func identity(
-        login: String, in tenant: TenantName, clientID: String, address: IPAddress?
+        login: String, in tenant: TenantName, clientID: String, address: IPAddress?, listener: String = ""
     ) -> ClientIdentity {
         let prefixed = rule.fromUsername ? TenantName.split(login) : nil
         var principal = Principal(tenant: prefixed?.tenant ?? tenant, user: prefixed?.user ?? login)
         principal.login = Login(
             name: login, method: .anonymous, prefixNamesTenant: rule.fromUsername)
-        return ClientIdentity(principal, clientID: clientID, address: address)
+        return ClientIdentity(principal, clientID: clientID, address: address, listener: listener)
     }
 
     // MARK: Bans
@@ -88,6 +90,11 @@ package struct AccessInspector: Sendable {
         named.text += " the stored rules of " + sets.joined(separator: " and ")
         if fileRules == nil { named.options = [] }
         return named
+    }
+
+    /// What to tell the author of stored rules.
+    package func warnings(about table: AccessTable) -> [String] {
+        table.warnings.messages + table.warnings(ofListenersBesides: listeners, path: "rules")
     }
 
     /// The rules that are in force for a client.

@@ -71,11 +71,3 @@ extension CompiledPermissions {
         return true
     }
 }
-
-extension ClientIdentity {
-    init(_ principal: Principal, _ session: SessionHandle) {
-        self.init(
-            principal, clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
-            address: session.pointee.peerAddress)
-    }
-}

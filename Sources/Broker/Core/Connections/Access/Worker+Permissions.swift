@@ -45,7 +45,21 @@ extension Worker {
         let principal = Principal(
             tenant: tenants[session.pointee.tenant].pointee.name,
             user: String(decoding: session.pointee.principal, as: UTF8.self))
-        return ClientIdentity(principal, session)
+        return identity(principal, session)
+    }
+
+    func identity(_ principal: Principal, _ session: SessionHandle) -> ClientIdentity {
+        ClientIdentity(
+            principal, clientID: String(decoding: session.pointee.names.clientID, as: UTF8.self),
+            address: session.pointee.peerAddress,
+            listener: withPort { $0.listenerName(session.pointee.listener) })
+    }
+
+    /// The identity that is stored with a will or a delayed message.
+    func storedIdentity(_ session: SessionHandle) -> ClientIdentity {
+        var identity = identity(session)
+        if sendBuffer.versions.active < .definitions { identity.listener = nil }
+        return identity
     }
 
     // MARK: Checks

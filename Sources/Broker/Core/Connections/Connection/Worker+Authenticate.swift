@@ -152,7 +152,7 @@ extension Worker {
             return
         }
         if principal.login?.grant != nil {
-            guard loadPermissions(ClientIdentity(principal, session), session) else {
+            guard loadPermissions(identity(principal, session), session) else {
                 return disconnectUnauthorized(session)
             }
             // The stored will cannot be withdrawn while its connection lasts.

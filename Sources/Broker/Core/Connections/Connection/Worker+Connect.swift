@@ -89,7 +89,7 @@ extension Worker {
                 because: refusal.cause)
             return
         }
-        guard loadPermissions(ClientIdentity(principal, session), session) else {
+        guard loadPermissions(identity(principal, session), session) else {
             refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
             return
         }

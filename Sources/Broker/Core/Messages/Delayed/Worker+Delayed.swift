@@ -37,7 +37,7 @@ extension Worker {
                 message.withStamps(
                     tenants[tenant].pointee.settings.stamps, user: session.pointee.principal
                 ) {
-                    let command = delayed.command(for: &$0, of: identity(session), on: address.node)
+                    let command = delayed.command(for: &$0, of: storedIdentity(session), on: address.node)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored

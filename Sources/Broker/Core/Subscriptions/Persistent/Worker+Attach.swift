@@ -28,7 +28,7 @@ extension Worker {
         if sendBuffer.versions.active >= .isolation {
             command.isTracked = isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
-                MessageEnvelope.wrap(&will.record, of: identity(session), on: address.node)
+                MessageEnvelope.wrap(&will.record, of: storedIdentity(session), on: address.node)
                 command.will = will
             }
         }

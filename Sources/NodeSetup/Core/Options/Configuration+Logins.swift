@@ -1,0 +1,28 @@
+/// The login methods of a node, which can differ between its listeners.
+extension Configuration {
+    /// The methods of `authentication.order` and of all listeners.
+    package var loginMethods: Set<AuthenticationMethod> {
+        Set(authentication.order + listeners.flatMap(\.authentication))
+    }
+
+    /// Whether no method verifies a name, so that a client may claim one. Otherwise an open
+    /// listener would give out the rights and sessions of another listener's users.
+    package var isAnonymousOnly: Bool { loginMethods == [.anonymous] }
+
+    /// The options of each listener that has its own methods, by its name.
+    package var listenerAuthentication: [String: Authentication] {
+        var all: [String: Authentication] = [:]
+        for listener in listeners where !listener.authentication.isEmpty {
+            all[listener.name] = authentication
+            all[listener.name]?.order = listener.authentication
+        }
+        return all
+    }
+
+    var clientListenerNames: [String] { listeners.filter(\.kind.isForClients).map(\.name) }
+
+    /// The options that apply to the clients of a listener.
+    package func authentication(of listener: ListenerConfiguration) -> Authentication {
+        listenerAuthentication[listener.name] ?? authentication
+    }
+}
