@@ -37,35 +37,50 @@ enum DelayedEndpoint {
         return Array(topic.utf8)
     }
 
-    private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "topic", "limit", "cursor")
-        let topic = try topic(request)
-        let limit = try request.limit()
-        let start = request.query("cursor").flatMap { DelayedMessages.ID($0) }
-        guard start != nil || request.query("cursor") == nil else {
+    private static func selection(_ request: AdminRequest) throws(Problem) -> DelayedMessages.Selection {
+        .init(topic: try topic(request), user: request.query("user").map { Array($0.utf8) })
+    }
+
+    private static func start(_ request: AdminRequest) throws(Problem) -> DelayedMessages.ID? {
+        guard let cursor = request.query("cursor") else { return nil }
+        guard let start = DelayedMessages.ID(cursor) else {
             throw .badRequest("queryInvalid", "'cursor' must be that of an earlier response")
         }
-        let page = try await run(request) { try $0.list(topic: topic, from: start, limit: limit) }
+        return start
+    }
+
+    private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery("tenant", "topic", "user", "limit", "cursor")
+        let wanted = try selection(request)
+        let limit = try request.limit()
+        let start = try start(request)
+        let page = try await run(request) { try $0.list(wanted, from: start, limit: limit) }
         let items = page.items.map {
             var body = QueuedMessageBody($0.message)
             body.id = $0.id.description
             body.dueAt = $0.dueAt.milliseconds
+            body.user = $0.user?.text
             return body
         }
         return .json(
             Listing(
-                items: items, total: topic == nil ? page.total : nil, cursor: page.next?.description
+                items: items, total: wanted.isAll ? page.total : nil, cursor: page.next?.description
             ))
     }
 
     private static func cancelMany(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "topic", "all")
-        let topic = try topic(request)
-        guard try (topic == nil) == (request.flag("all") == true) else {
-            throw .badRequest("queryInvalid", "give either 'topic' or all=true")
+        try request.allowQuery("tenant", "topic", "user", "all", "cursor")
+        let wanted = try selection(request)
+        guard try wanted.isAll == (request.flag("all") == true) else {
+            throw .badRequest("queryInvalid", "give 'topic' or 'user', or else all=true")
         }
-        let (count, isComplete) = try await run(request) { try $0.cancel(topic: topic) }
-        return .json(["cancelled": .integer(count), "complete": .flag(isComplete)] as JSONValue)
+        let start = try start(request)
+        let (count, next) = try await run(request) { try $0.cancel(wanted, from: start) }
+        return .json(
+            JSONValue.fields([
+                "cancelled": .integer(count), "complete": .flag(next == nil),
+                "cursor": next.map { .text($0.description) },
+            ]))
     }
 
     private static func cancel(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -22,7 +22,7 @@ package struct BanOrigin: Equatable, Sendable {
     }
 
     func matches(_ client: ClientIdentity) -> Bool {
-        ExactName(user) == ExactName(client.user)
+        client.purpose != .delayedMessage && ExactName(user) == ExactName(client.user)
             && (address.isEmpty || address == client.peerAddress)
     }
 

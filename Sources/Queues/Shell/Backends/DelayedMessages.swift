@@ -24,8 +24,22 @@ package struct DelayedMessages {
     package struct Page: Sendable {
         /// All delayed messages of the shards that were asked.
         package var total = 0
-        package var items: [(id: ID, dueAt: WallTime, message: AdminQueuedMessage)] = []
+        package var items: [(id: ID, dueAt: WallTime, user: [UInt8]?, message: AdminQueuedMessage)] = []
         package var next: ID?
+    }
+
+    /// Selects messages. Nil selects all.
+    package struct Selection: Sendable {
+        let topic: [UInt8]?
+        /// Empty for anonymous clients. A message of the API has no user.
+        let user: [UInt8]?
+
+        package init(topic: [UInt8]?, user: [UInt8]?) {
+            self.topic = topic
+            self.user = user
+        }
+
+        package var isAll: Bool { topic == nil && user == nil }
     }
 
     /// A list shows only the start of each payload, so that a page stays small.
@@ -52,8 +66,8 @@ package struct DelayedMessages {
     }
 
     /// In the order in which they are due. A page may be empty although more follows.
-    package func list(topic: [UInt8]?, from start: ID?, limit: Int) throws(QueueError) -> Page {
-        let hash = topic.map(DelayedShards.hash)
+    package func list(_ wanted: Selection, from start: ID?, limit: Int) throws(QueueError) -> Page {
+        let hash = wanted.topic.map(DelayedShards.hash)
         let first = start?.inShard ?? DelayedID(dueAt: 0, number: 0)
         let offset = Int64(channel.wallTime.milliseconds) - Int64(channel.messageTime.milliseconds)
         var result = Page()
@@ -69,13 +83,14 @@ package struct DelayedMessages {
                 result.next = min(result.next ?? next, next)
             }
             for (id, envelope) in page.items {
-                guard let queued = Self.preview(envelope),
-                    topic == nil || topic == queued.message.topic
+                let user = MessageEnvelope(envelope).user
+                guard wanted.user == nil || wanted.user == user, let queued = Self.preview(envelope),
+                    wanted.topic == nil || wanted.topic == queued.message.topic
                 else { continue }
                 result.items.append(
                     (
                         ID(inShard: id, shard: shard),
-                        WallTime(milliseconds: id.dueAt).shifted(byMilliseconds: offset), queued
+                        WallTime(milliseconds: id.dueAt).shifted(byMilliseconds: offset), user, queued
                     ))
             }
         }
@@ -107,17 +122,17 @@ package struct DelayedMessages {
         return count
     }
 
-    /// Cancels the messages of a topic, or all, for as long as a request may take.
-    package func cancel(topic: [UInt8]?) throws(QueueError) -> (count: Int, isComplete: Bool) {
+    /// Cancels messages for as long as a request may take. `next` is nil if none remains.
+    package func cancel(_ wanted: Selection, from start: ID?) throws(QueueError) -> (count: Int, next: ID?) {
         let deadline = EventLoop.clock + ManagementLimits.requestTime
         var count = 0
-        var next = ID?.none
+        var next = start
         repeat {
-            let page = try list(topic: topic, from: next, limit: .max)
+            let page = try list(wanted, from: next, limit: .max)
             count += try cancel(page.items.map(\.id))
             next = page.next
         } while next != nil && EventLoop.clock < deadline
-        return (count, next == nil)
+        return (count, next)
     }
 }
 

@@ -13,8 +13,13 @@ final class PendingAuthorization {
         case standing
     }
 
-    let session: SessionRef
-    let purpose: Purpose
+    enum Waiter {
+        case session(SessionRef, Purpose)
+        /// A delayed message that is due.
+        case delayed(OutboxTask, TenantSlot)
+    }
+
+    let waiter: Waiter
     let actions: [AccessAction]
     /// One entry per action; nil until its verdict arrives.
     var verdicts: [AccessVerdict?]
@@ -24,9 +29,8 @@ final class PendingAuthorization {
     /// The packet is not in the input, but is made from `AutoSubscribe`.
     var isForAutoSubscribe = false
 
-    init(_ session: SessionRef, _ purpose: Purpose, _ actions: [AccessAction]) {
-        self.session = session
-        self.purpose = purpose
+    init(_ waiter: Waiter, _ actions: [AccessAction]) {
+        self.waiter = waiter
         self.actions = actions
         verdicts = Array(repeating: nil, count: actions.count)
     }

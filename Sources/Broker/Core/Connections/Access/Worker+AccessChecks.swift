@@ -176,7 +176,7 @@ extension Worker {
     private func queryAuthorizer(
         _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose, _ session: SessionHandle
     ) -> PendingAuthorization {
-        let authorization = PendingAuthorization(session.ref, purpose, actions)
+        let authorization = PendingAuthorization(.session(session.ref, purpose), actions)
         var identity = identity(session)
         if purpose != .standing { identity.cancellation = authorizations.requests.next }
         let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
@@ -205,9 +205,20 @@ extension Worker {
     }
 
     private func authorizationFinished(_ authorization: PendingAuthorization) {
-        withSession(authorization.session) { session in
-            if authorization.purpose != .standing { authorizations.requests.end(session.index) }
-            switch authorization.purpose {
+        switch authorization.waiter {
+        case .session(let ref, let purpose): resume(ref, purpose, with: authorization)
+        case .delayed(let task, let tenant):
+            startDelayed(task, tenant, known: authorization.verdicts[0])
+        }
+    }
+
+    private func resume(
+        _ ref: SessionRef, _ purpose: PendingAuthorization.Purpose,
+        with authorization: PendingAuthorization
+    ) {
+        withSession(ref) { session in
+            if purpose != .standing { authorizations.requests.end(session.index) }
+            switch purpose {
             case .connect:
                 if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
                     port.pauseInput(session.pointee.connection)
@@ -226,13 +237,19 @@ extension Worker {
         }
     }
 
-    /// Applies the tenant's error policy to a verdict: `bypassPermissionCheckError` turns a failure
-    /// into permission, unless it is an overload, which a client can cause.
+    /// Reports a failure, and applies the tenant's error policy.
     private func settled(_ verdict: AccessVerdict, _ session: SessionHandle) -> AccessVerdict {
         guard case .failed(let reason) = verdict else { return verdict }
         report(.accessControlError, session) { .access(.accessControlError(cause: reason)) }
+        return applyErrorPolicy(to: verdict, session.pointee.tenant)
+    }
+
+    /// `bypassPermissionCheckError` turns a failure into permission, unless it is an overload,
+    /// which a client can cause.
+    func applyErrorPolicy(to verdict: AccessVerdict, _ tenant: TenantSlot) -> AccessVerdict {
+        guard case .failed(let reason) = verdict else { return verdict }
         let isConsent =
-            tenants[session.pointee.tenant].pointee.settings.bypassPermissionCheckError
+            tenants[tenant].pointee.settings.bypassPermissionCheckError
             && reason != AccessVerdict.overloadReason
         return isConsent ? .allowed(needsDeliveryCheck: false) : verdict
     }

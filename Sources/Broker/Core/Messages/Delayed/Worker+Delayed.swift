@@ -5,7 +5,7 @@ import MQTT
 import NodeAPI
 import Policy
 
-/// Stores delayed messages in their shards. `Worker+Outbox` publishes them when they are due.
+/// Stores delayed messages in their shards, and publishes them from there when they are due.
 ///
 /// QoS 2 from a persistent session passes through that session's outbox first, like any other.
 extension Worker {
@@ -93,6 +93,38 @@ extension Worker {
         if status == .ok { return finish(origin, .success) }
         dropDelayed(command.envelope, tenant, .overflow, .delayedShardFull)
         finish(origin, origin.isStored ? .queueFull : .refused(.quotaExceeded))
+    }
+
+    /// Publishes a delayed message that is due, unless its user has lost the right to. `known` is
+    /// the verdict that an earlier call has waited for.
+    func startDelayed(_ task: OutboxTask, _ tenant: TenantSlot, known: AccessVerdict? = nil) {
+        guard let stored = task.ready?.record, port.hasCurrentAccessRules,
+            known == nil || isOutboxHome(task.publisher)
+        else { return putBack(task) }
+        let envelope = MessageEnvelope(stored)
+        stored[envelope.recordOffset...].withUnsafeBytes {
+            var message = Message(record: $0, tenant: tenant)
+            message.publishedAt = messageTime
+            message.wallOffset = clock.wallOffset
+            guard let verdict = known ?? verdict(onDelayed: message, envelope, task) else { return }
+            if case .failed(let reason) = verdict {
+                let publisher = Array(message.publisher)
+                events.report(.accessControlError, tenant) {
+                    record(tenant, publisher) { .access(.accessControlError(cause: reason)) }
+                }
+            }
+            switch applyErrorPolicy(to: verdict, tenant) {
+            case .allowed: publish(&message, .outbox(task))
+            // The message was acknowledged, so it waits for the authorizer to work again.
+            case .failed: putBack(task)
+            case .denied(let cause):
+                dropDelayed(
+                    stored, tenant, .noPubPermission,
+                    EventCause("a delayed message is no longer allowed: " + cause))
+                finishOutbox(task, .noMatchingSubscribers)
+                outboxFannedOut(task)
+            }
+        }
     }
 
     func dropDelayed(

@@ -73,7 +73,7 @@ extension Worker {
             return store(command, tenant, .outbox(task))
         }
         if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
-            return startDelayed(ready.record, task, tenant)
+            return startDelayed(task, tenant)
         }
         let will = ready.isWill ? MessageEnvelope(ready.record) : nil
         if will?.hasIdentity == true, !port.hasCurrentAccessRules { return putBack(task) }
@@ -103,39 +103,13 @@ extension Worker {
         }
     }
 
-    /// Publishes a delayed message that is due, unless its client has lost the right to. The
-    /// verdict of an authorizer that cannot respond at once still stands.
-    private func startDelayed(_ stored: [UInt8], _ task: OutboxTask, _ tenant: TenantSlot) {
-        guard port.hasCurrentAccessRules else { return putBack(task) }
-        let envelope = MessageEnvelope(stored)
-        stored[envelope.recordOffset...].withUnsafeBytes {
-            var message = Message(record: $0, tenant: tenant)
-            message.publishedAt = messageTime
-            message.wallOffset = clock.wallOffset
-            let verdict = envelope.verdict(
-                on: .publish(
-                    topic: message.topicText, qos: message.qos.rawValue, retain: message.retain),
-                tenant: tenants[tenant].pointee.name, clientID: Array(message.publisher),
-                node: address.node, port)
-            guard case .denied(let cause) = verdict else { return publish(&message, .outbox(task)) }
-            dropDelayed(
-                stored, tenant, .noPubPermission,
-                EventCause("a delayed message is no longer allowed: " + cause))
-            finishOutbox(task, .noMatchingSubscribers)
-            outboxFannedOut(task)
-        }
-    }
-
     /// Authorizes and reports a will that is due. Returns false if the will is dropped.
     private func admitWill(
         _ message: borrowing Message, _ will: MessageEnvelope, of clientID: [UInt8]
     ) -> Bool {
         let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
         let qos = Int(message.qos.rawValue)
-        let verdict = will.verdict(
-            on: .publish(topic: topic, qos: message.qos.rawValue, retain: message.retain),
-            tenant: tenants[tenant].pointee.name, clientID: clientID, node: address.node, port)
-        switch verdict {
+        switch verdict(onWill: message, will) {
         case .allowed: break
         case .failed where tenants[tenant].pointee.settings.bypassPermissionCheckError: break
         case .denied(let cause), .failed(let cause):
@@ -185,7 +159,7 @@ extension Worker {
     }
 
     /// Schedules a retry of the message, at its original position among the messages of its source.
-    private func putBack(_ task: OutboxTask) {
+    func putBack(_ task: OutboxTask) {
         let identity = task.source.identity
         guard let ready = task.ready, outboxQueues[identity]?.origin == task.source.origin,
             outboxQueues[identity]?.putBack(ready) == true
