@@ -9,7 +9,7 @@ struct CombinedAuthoriser: Authoriser {
 
     func permissions(for client: ClientIdentity) -> Permissions {
         let rules = builtIn.permissions(for: client)
-        if client.isSuperuser { return rules }
+        if client.isSuperuser || client.purpose == .queue { return rules }
         if case .compiled(let compiled) = rules, !compiled.allowsConnect { return rules }
         let own = custom.permissions(for: client)
         if case .everything = rules { return own }

@@ -12,9 +12,14 @@ package enum PolicyFiles {
     package static func rules(
         _ path: String, format: AccessFormat
     ) throws(PolicyFileError) -> AccessTable {
-        switch format {
-        case .apus: try decode(path, AccessFileDecoder.decode)
-        case .mosquitto: try decode(path, MosquittoAccessDecoder.decode)
+        try decode(path) { (text, path) throws(PolicyFileError) in
+            var table =
+                switch format {
+                case .apus: try AccessFileDecoder.decode(text, path: path)
+                case .mosquitto: try MosquittoAccessDecoder.decode(text, path: path)
+                }
+            table.fingerprint = max(UInt32(truncatingIfNeeded: BucketHash.hash(text)), 1)
+            return table
         }
     }
 

@@ -221,6 +221,8 @@ package final class RigPort: WorkerPort {
 
     package var hasCurrentAccessRules: Bool { true }
 
+    package var hasAccessRules: Bool { authoriser != nil }
+
     package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
 
     package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {

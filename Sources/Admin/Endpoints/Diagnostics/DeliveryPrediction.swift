@@ -14,6 +14,7 @@ struct DeliveryPrediction {
 
     private let query: WhyQuery
     private let client: AdminClient
+    private let inspector: AccessInspector
     private let maySeeAllTenants: Bool
     private let hasExtendedTopics: Bool
     private(set) var findings: [Finding] = []
@@ -25,6 +26,7 @@ struct DeliveryPrediction {
     init(_ query: WhyQuery, _ request: AdminRequest) {
         self.query = query
         client = request.client
+        inspector = request.inspector
         maySeeAllTenants = request.caller.tenant == nil
         hasExtendedTopics =
             request.configurationStore.tenants.settings(for: query.receiver.tenant).extendedTopics
@@ -239,10 +241,27 @@ struct DeliveryPrediction {
                 + "QoS \(qos.rawValue).\(note)")
         let isShared = SubscriptionMatch.isShared(chosen.filter)
         if isShared { await describeGroup(chosen.filter, isOnline: session.owner != nil) }
+        if !isShared, session.owner == nil, try await isDeniedOffline(session, qos) { return }
         try await check(isShared ? .groupMember : .subscriber, query.receiver, session, qos)
         guard isShared, chosen.filter.count < UInt16.max else { return }
         let queue = AdminSessionName(tenant: query.receiver.tenant, clientID: [0] + chosen.filter)
         try await check(.groupMember, queue, nil, qos)
+    }
+
+    /// Applies this node's rules to the last login of an offline session, as its range does.
+    private mutating func isDeniedOffline(_ session: AdminSession, _ qos: QoS) async throws(Problem)
+        -> Bool
+    {
+        guard inspector.hasRules, try await client.activeVersion() >= .definitions else { return false }
+        let response = await client.ask(query.receiver.loginRequest, .any(0), within: Self.lookupTime)
+        guard let login = query.receiver.login(in: response, user: session.user),
+            !login.client.isSuperuser,
+            !inspector.trial(of: login.client).allows(.receive, ParsedTopic(query.topic), qos: qos.rawValue)
+        else { return false }
+        add(
+            "receiveDenied", .prevents,
+            "The access rules do not let the client read this topic with its last login.")
+        return true
     }
 
     private mutating func describeGroup(_ name: [UInt8], isOnline: Bool) async {

@@ -29,7 +29,7 @@ import Retain
 package final class Worker {
     /// The shell owns this worker and outlives it. The message path uses `withPort`, which avoids
     /// reference counting.
-    private let shell: UnownedPort
+    let shell: UnownedPort
     let options: WorkerOptions
     let hash: TableHash
     var random: SeededRandom
@@ -63,6 +63,7 @@ package final class Worker {
     var sharedRecords = SharedRecords()
     var draining = DrainController()
     var authorizations: AuthorizationTracker
+    var queueScreen: QueueScreen
     var sweep = SettingsSweep()
     let admin = AdminHandler()
 
@@ -167,6 +168,7 @@ package final class Worker {
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         overload = OverloadController(options)
         authorizations = AuthorizationTracker(rulesEpoch: port.authoriserEpoch)
+        queueScreen = QueueScreen(hash: hash, isClustered: options.isClustered)
         largePackets = LargePacketGate(options.load)
         filters = FilterTable(seed: options.seed)
         routing = RouteResolver(address: options.address, seed: options.seed)
@@ -182,6 +184,7 @@ package final class Worker {
         flapping.worker = self
         rebalancer.worker = self
         client.splitter = self
+        reviewQueueScreen(for: nil)
         startBalancer()
     }
 

@@ -69,6 +69,8 @@ package protocol WorkerPort: AnyObject {
     func permissions(for client: ClientIdentity) -> Permissions
     /// False until a node that has just started has the cluster's users, rules and bans.
     var hasCurrentAccessRules: Bool { get }
+    /// Whether any tenant has rules. It changes only with `authoriserEpoch`.
+    var hasAccessRules: Bool { get }
     /// Increases when the access rules change.
     var authoriserEpoch: UInt64 { get }
     /// The tenants whose rules have changed since `authoriserEpoch` was `epoch`, or nil for all.
@@ -109,6 +111,7 @@ extension WorkerPort {
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
     package var accessInspector: AccessInspector? { nil }
+    package var hasAccessRules: Bool { accessInspector?.hasRules == true }
 }
 
 /// The details of a connection that are known only outside Core.

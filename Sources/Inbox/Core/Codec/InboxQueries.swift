@@ -43,11 +43,13 @@ package enum InboxQuery: Equatable, Sendable {
     /// These also exist from `ClusterVersion.budgets` on.
     case declaration(SessionName)
     indirect case delayed(DelayedQuery)
+    /// Asks for `AttachCommand.login`. Exists from `ClusterVersion.definitions` on.
+    case login(SessionName)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
-        case streamState, streamRead, streamTail, replays, declaration, delayed
+        case streamState, streamRead, streamTail, replays, declaration, delayed, login
     }
 
     private var kind: Kind {
@@ -71,6 +73,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .streamTail: .streamTail
         case .declaration: .declaration
         case .delayed: .delayed
+        case .login: .login
         case .replays: .replays
         }
     }
@@ -99,7 +102,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .pendingSources: break
         case .resubscribe(let command): command.encode(into: &writer)
         case .show(let session), .owner(let session), .streamState(let session),
-            .replays(let session), .declaration(let session):
+            .replays(let session), .declaration(let session), .login(let session):
             session.encode(into: &writer)
         case .subscriptions(let session, let skip):
             session.encode(into: &writer)
@@ -135,6 +138,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .streamTail: .streamTail(StreamTail(&fields))
             case .declaration: .declaration(SessionName(&fields))
             case .delayed: .delayed(DelayedQuery(&fields))
+            case .login: .login(SessionName(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(

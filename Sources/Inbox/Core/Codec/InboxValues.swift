@@ -132,13 +132,16 @@ package enum InsertOutcome: UInt8, Sendable, CaseIterable {
     case storedCongested = 9
     /// The backlog is larger than the node's budget for queued bytes allows.
     case droppedOverBudget = 10
+    /// The session may not read the message. See `ReadVerdict` for both.
+    case denied = 11
+    case filtered = 12
 
     /// The receiver's queue has the message.
     package var isStored: Bool {
         switch self {
         case .stored, .storedDroppingOldest, .storedCongested, .duplicate: true
         case .noSession, .droppedFullMessages, .droppedFullBytes, .rejected, .qos0NotQueued,
-            .expired, .droppedOverBudget:
+            .expired, .droppedOverBudget, .denied, .filtered:
             false
         }
     }

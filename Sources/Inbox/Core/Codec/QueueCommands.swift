@@ -162,9 +162,12 @@ package struct DeliveryOptions: Equatable, Sendable {
     package var retain: Bool { rawValue & 4 != 0 }
     package var queuesQoS0: Bool { rawValue & 8 != 0 }
     package var sparesOthers: Bool { rawValue & 16 != 0 }
+    /// Set by the range's leader, from `ClusterVersion.definitions`; see `ReadVerdict`.
+    var isWithheld: Bool { rawValue & 0x60 != 0 }
+    var isFiltered: Bool { rawValue & ReadVerdict.filtered.rawValue != 0 }
     /// The bits that are stored with an entry: `qos`, which is 0, 1 or 2, and `retain`.
     var stored: UInt8 { rawValue & 7 }
-    var isValid: Bool { rawValue & 3 != 3 && rawValue & 0xE0 == 0 }
+    var isValid: Bool { rawValue & 3 != 3 && rawValue & 0x80 == 0 }
 }
 
 /// Encodes an insert command (or the body of `MessageKind.inboxUnlogged`) incrementally, as

@@ -26,6 +26,9 @@ package struct AttachCommand: Equatable, Sendable {
     /// before and get DUP.
     package var sentThrough: UInt64
     package var will: StoredWill?
+    /// A `SessionLogin`, with which the leader applies access rules to the queue. Empty if it is not
+    /// known, as before `ClusterVersion.definitions`.
+    package var login: [UInt8] = []
 
     package init(
         session: SessionName, principal: [UInt8], ownerEpoch: OwnerEpoch, address: WorkerAddress,
@@ -52,7 +55,7 @@ package struct AttachCommand: Equatable, Sendable {
         writer.append(address: address)
         writer.append(bigEndian: connectionToken)
         let flags: UInt8 = (cleanStart ? 1 : 0) | (will == nil ? 0 : 2) | (isNewRefused ? 4 : 0)
-        writer.append(flags | (isTracked ? 8 : 0))
+        writer.append(flags | (isTracked ? 8 : 0) | (login.isEmpty ? 0 : 16))
         writer.append(bigEndian: expirySeconds)
         limits.encode(into: &writer)
         writer.append(bigEndian: tenantSessionsMax)
@@ -61,6 +64,7 @@ package struct AttachCommand: Equatable, Sendable {
             writer.append(bigEndian: will.delaySeconds)
             writer.append(bytes32: will.record)
         }
+        if !login.isEmpty { writer.append(bytes32: login) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -80,6 +84,7 @@ package struct AttachCommand: Equatable, Sendable {
         if flags & 2 != 0 {
             will = StoredWill(delaySeconds: fields.u32(), record: fields.bytes32())
         }
+        if flags & 16 != 0 { login = fields.bytes32() }
     }
 }
 
@@ -89,6 +94,8 @@ package struct LimitsCommand: Equatable, Sendable {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
     package var limits: QueueLimits
+    /// Replaces `AttachCommand.login`, unless it is empty.
+    package var login: [UInt8] = []
 
     package init(session: SessionName, ownerEpoch: OwnerEpoch, limits: QueueLimits) {
         self.session = session
@@ -100,12 +107,14 @@ package struct LimitsCommand: Equatable, Sendable {
         session.encode(into: &writer)
         writer.append(bigEndian: ownerEpoch.rawValue)
         limits.encode(into: &writer)
+        if !login.isEmpty { writer.append(bytes32: login) }
     }
 
     init(_ fields: inout FieldReader) {
         session = SessionName(&fields)
         ownerEpoch = OwnerEpoch(fields.u64())
         limits = QueueLimits(&fields)
+        if fields.remaining > 0 { login = fields.bytes32() }
     }
 }
 

@@ -82,6 +82,7 @@ extension InboxMachine {
             sessions.setIncarnation(index, newIncarnation(index, position))
         }
         session.pointee.bytes.setPrincipal(command.principal)
+        session.pointee.bytes.setLogin(command.login)
         session.pointee.ownerEpoch = command.ownerEpoch.rawValue
         session.pointee.expirySeconds = command.expirySeconds
         session.pointee.expiresAt = 0
@@ -105,6 +106,7 @@ extension InboxMachine {
     func changeLimits(_ command: LimitsCommand, _ output: MachineOutput) {
         guard let index = owned(command.session, command.ownerEpoch, output) else { return }
         sessions[index].pointee.limits = command.limits
+        if !command.login.isEmpty { sessions[index].pointee.bytes.setLogin(command.login) }
         putMeta(index, output)
         output.result.append(status: .ok)
     }

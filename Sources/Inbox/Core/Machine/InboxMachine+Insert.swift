@@ -158,6 +158,11 @@ extension InboxMachine {
         if let source = insertion.head.source, let known = earlierOutcome(index, source) {
             return known
         }
+        if receiver.options.isWithheld {
+            // Under other rules, a repetition would arrive behind newer messages.
+            if let source = insertion.head.source { mark(index, source, output) }
+            return receiver.options.isFiltered ? .filtered : .denied
+        }
         if receiver.options.qos == 0, !receiver.options.queuesQoS0 {
             passOn(index, receiver, insertion, term: position.term, output)
             return .qos0NotQueued

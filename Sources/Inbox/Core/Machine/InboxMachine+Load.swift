@@ -122,6 +122,7 @@ extension InboxMachine {
                 SessionConnection(
                     address: row.address(), token: row.u64(), epoch: LivenessEpoch(row.u64())))
         }
+        if flags & 16 != 0 { session.pointee.bytes.setLogin(row.bytes16()) }
         if flags & 2 != 0 {
             extras(index).will = SessionExtras.Will(
                 number: row.u64(), delaySeconds: row.u32(), dueAt: row.u64(),

@@ -52,10 +52,12 @@ extension InboxMachine {
         beginValue()
         let will = session.pointee.extras?.will
         value.append(session.pointee.kind.rawValue)
+        let login = session.pointee.bytes.login
+        let loginFlag: UInt8 = login.isEmpty ? 0 : 16
         let hasConnectedMember = session.pointee.extras?.group.hasConnectedMember == true
         value.append(
             (session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0)
-                | (hasConnectedMember ? 64 : 0))
+                | (hasConnectedMember ? 64 : 0) | loginFlag)
         value.append(bigEndian: session.pointee.incarnation)
         value.append(bigEndian: session.pointee.ownerEpoch)
         value.append(bytes16: session.pointee.bytes.principal)
@@ -68,6 +70,7 @@ extension InboxMachine {
             value.append(bigEndian: connection.token)
             value.append(bigEndian: connection.epoch.rawValue)
         }
+        if !login.isEmpty { value.append(bytes16: login) }
         if let will {
             value.append(bigEndian: will.number)
             value.append(bigEndian: will.delaySeconds)

@@ -6,15 +6,12 @@ extension Session {
     /// not know of an UNSUBSCRIBE, so its messages are compared with the subscriptions.
     @inline(__always)
     func wants(_ head: InsertMessageHead) -> Bool {
-        head.terms?.hasStaleRoutes != true || kind == .group || isSubscribed(to: head.record)
+        head.terms?.hasStaleRoutes != true || kind == .group || isSubscribed(to: head)
     }
 
     @inline(never)
-    private func isSubscribed(to record: UnsafeRawBufferPointer) -> Bool {
-        guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
-            return false
-        }
-        let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
+    private func isSubscribed(to head: InsertMessageHead) -> Bool {
+        guard let topic = head.topic else { return false }
         if let pages = bytes.pages {
             return pages.hasMatch(for: topic, after: []) || pages.hasOrderedGroup(for: topic)
         }

@@ -1,9 +1,9 @@
 import Base
 
-/// The variable-length data of a session in one allocation: client ID, principal and subscriptions.
+/// The variable-length data of a session in one allocation: names, login and subscriptions.
 ///
 /// ```
-///   client id | principal | PackedSubscriptions, or a reference to SubscriptionPages
+///   client id | principal | login | PackedSubscriptions, or a reference to SubscriptionPages
 /// ```
 /// The allocation has the exact size. Subscriptions move to pages once they exceed
 /// `PackedSubscriptions.bytesMax`, which those of most sessions never do.
@@ -14,6 +14,7 @@ struct SessionBytes: ~Copyable {
     private var clientCount: UInt16
     private var principalCount: UInt16
     private var subscriptionBytes: UInt16 = 0
+    private var loginCount: UInt8 = 0
     private var hasPages = false
 
     init(clientID: UnsafeRawBufferPointer) {
@@ -30,7 +31,8 @@ struct SessionBytes: ~Copyable {
         base?.deallocate()
     }
 
-    private var head: Int { Int(clientCount) + Int(principalCount) }
+    private var loginOffset: Int { Int(clientCount) + Int(principalCount) }
+    private var head: Int { loginOffset + Int(loginCount) }
     private var usedBytes: Int { head + Int(subscriptionBytes) }
     /// Bytes of the allocation and of the pages.
     var byteCount: Int { usedBytes + (pages?.byteCount ?? 0) }
@@ -42,6 +44,8 @@ struct SessionBytes: ~Copyable {
 
     var clientID: UnsafeRawBufferPointer { part(0, Int(clientCount)) }
     var principal: UnsafeRawBufferPointer { part(Int(clientCount), Int(principalCount)) }
+    /// See `AttachCommand.login`.
+    var login: UnsafeRawBufferPointer { part(loginOffset, Int(loginCount)) }
     /// Valid if there are no `pages`.
     private var packed: PackedSubscriptions {
         PackedSubscriptions(bytes: part(head, Int(subscriptionBytes)))
@@ -81,6 +85,15 @@ struct SessionBytes: ~Copyable {
             if equal($0, principal) { return }
             splice(Int(clientCount), Int(principalCount), $0)
             principalCount = UInt16($0.count)
+        }
+    }
+
+    /// A login of more than 255 bytes counts as unknown.
+    mutating func setLogin(_ bytes: [UInt8]) {
+        (bytes.count > UInt8.max ? [] : bytes).withUnsafeBytes {
+            if equal($0, login) { return }
+            splice(loginOffset, Int(loginCount), $0)
+            loginCount = UInt8($0.count)
         }
     }
 

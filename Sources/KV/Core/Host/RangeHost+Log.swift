@@ -14,6 +14,7 @@ extension RangeHost {
         replica.version = sendBuffer.versions.active
         if item.kind == .commands {
             replica.queue.setTime(CommandEnvelope.timeField(replica.time, of: replica), of: item)
+            if annotateCommand != nil { annotate(item, of: replica) }
         }
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         return apply(item.kind, bytes, from: item.from, to: replica)
@@ -56,10 +57,26 @@ extension RangeHost {
             // The proposer may have learned of a new active version before this host.
             LogEntry.raise(&replica.draft.bytes, to: CommandEnvelope.proposerVersion(bytes))
             replica.queue.setTime(CommandEnvelope.timeField(time, of: replica), of: item)
+            if annotateCommand != nil { annotate(item, of: replica) }
         }
         let isOwn = item.from.node == address.node
         replica.draft.append(item, bytes, isLocal: isOwn && replica.members.isAlone)
         if isAlone || replica.draft.isFull { propose(replica) }
+    }
+
+    @inline(never)
+    private func annotate(_ item: HostItem, of replica: RangeReplica) {
+        guard replica.descriptor.id.store == .inbox, replica.version >= .definitions
+        else { return }
+        let batch = UnsafeMutableRawBufferPointer(mutating: payload(of: item, replica))
+        let bytes = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(batch))
+        var reader = ByteReader(offset: CommandEnvelope.headBytes, end: batch.count)
+        // Each command follows its key.
+        while !reader.isAtEnd, (try? reader.takeLengthPrefixed32(bytes)) != nil,
+            let command = try? reader.takeLengthPrefixed32(bytes)
+        {
+            annotateCommand?(.init(rebasing: batch[command.range]), replica.machine)
+        }
     }
 
     /// Proposes the collected entry unless it can grow meanwhile. `dist` has its `RoundPacer`.

@@ -79,6 +79,9 @@ package final class RangeHost {
     var changes = RangeChangeTable()
     var turnNumber: UInt64 = 0
     var random: SeededRandom
+    /// Called with each command for an inbox range before its leader logs it. It may change the
+    /// command in place, to record what only the leader's node knows.
+    package var annotateCommand: ((UnsafeMutableRawBufferPointer, any RangeMachine) -> Void)?
     /// Nil outside tests.
     package var fault: FaultKnob?
     var delayed = DelayedFrames()

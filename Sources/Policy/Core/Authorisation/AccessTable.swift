@@ -13,6 +13,8 @@ package struct AccessTable: Equatable, Sendable {
     package let warnings: FileWarnings
     /// True for the rules of a tenant or of a grant, which cannot refer to other tenants.
     var isOfOneTenant = false
+    /// For a rule file: a hash of its text that is the same on every node, and not 0.
+    package var fingerprint: UInt32 = 0
     /// Nil for a small table.
     private let index: RuleIndex?
 

@@ -48,6 +48,11 @@ package struct RuleTrial: Sendable {
         }
     }
 
+    /// Like `decide`, but fast, because it does not look for the deciding line.
+    package func allows(_ action: TopicAction, _ topic: ParsedTopic, qos: UInt8) -> Bool {
+        decide { ($2.decide(action, topic, qos: qos, of: client), nil) }.isAllowed
+    }
+
     /// `judge` gets a set, the sets around it, and both together.
     private func decide(
         _ judge: (AccessTable, CompiledPermissions?, CompiledPermissions) -> (AccessVerdict, Int?)

@@ -92,6 +92,8 @@ package struct AccessInspector: Sendable {
         return named
     }
 
+    package var hasRules: Bool { fileRules != nil || !store.ruleTables.isEmpty }
+
     /// What to tell the author of stored rules.
     package func warnings(about table: AccessTable) -> [String] {
         table.warnings.messages + table.warnings(ofListenersBesides: listeners, path: "rules")

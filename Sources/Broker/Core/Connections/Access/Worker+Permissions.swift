@@ -219,6 +219,7 @@ extension Worker {
         let changed = port.restrictedTenants(since: authorizations.rulesEpoch)
         let slots = changed?.compactMap { tenants.slot(of: $0) }
         authorizations.observe(rulesEpoch: epoch, for: slots)
+        reviewQueueScreen(for: changed)
     }
 
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more

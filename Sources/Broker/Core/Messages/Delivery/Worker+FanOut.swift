@@ -21,7 +21,10 @@ extension Worker {
         if case .outbox = origin { progress.waits = true }
         progress.source = PublishSource(
             plan: plan, publisher: message.publisherHash, tenant: message.tenant)
-        if isolation.plans.isObserving { isolation.plans.observe(message, plan, now: now) }
+        if isolation.plans.isObserving {
+ isolation.plans.observe(message, plan, now: now)
+ progress.topicHash = BucketHash.hash(message.topicName)
+}
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
@@ -476,6 +479,8 @@ struct FanOutProgress {
     var hasSpace: Bool?
     var tracker: TrackerRef?
     var source: PublishSource?
+    /// Set while some publish is delayed: a subscriber that may not read the topic is no witness.
+    var topicHash: UInt64 = 0
 
     init(origin: PublishOrigin, waits: Bool) {
         self.origin = origin

@@ -69,10 +69,14 @@ struct SubscriberIsolation: ~Copyable {
         of message: borrowing Message, to session: SessionHandle, now: Instant
     ) {
         let key = SubscriberKey(session.pointee.tenant, clientID: session.pointee.names.clientID)
-        denials.insert(key.paired(with: BucketHash.hash(message.topicName)), now: now)
+        recordDenial(ofTopic: BucketHash.hash(message.topicName), to: key, now: now)
     }
 
-    /// Whether a client of this worker may read none of these topics, so a delay does not harm it.
+    mutating func recordDenial(ofTopic hash: UInt64, to client: SubscriberKey, now: Instant) {
+        denials.insert(client.paired(with: hash), now: now)
+    }
+
+    /// Whether a client is known to be denied all these topics, so a delay does not harm it.
     mutating func isDenied(_ topics: [UInt64], to client: SubscriberKey, now: Instant) -> Bool {
         for topic in topics where !denials.contains(client.paired(with: topic), now: now) {
             return false

@@ -173,11 +173,14 @@ extension Worker {
             guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
                 owner.node == address.node || sendBuffer.versions.active >= .isolation
             else { return recordWitness(id, at: place) }
+            let key = SubscriberKey(entry.tenant, clientID: session.clientID)
+            let topics = entry.topics(at: place, now: now)
+            // Its range tells the publisher's worker what the rules keep out of the queue.
+            if isolation.isDenied(topics, to: key, now: now) { return }
             IsolationMessage.confirm(
                 plan: id, place: UInt32(clamping: place.position),
                 tenants[entry.tenant].pointee.name,
-                subscriber: SubscriberKey(entry.tenant, clientID: session.clientID).hash,
-                topics: entry.topics(at: place, now: now)
+                subscriber: key.hash, topics: topics
             ).send(from: address, to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal

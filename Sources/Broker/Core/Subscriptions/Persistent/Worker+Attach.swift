@@ -33,6 +33,7 @@ extension Worker {
             }
         }
         if command.expirySeconds > 0 {
+            command.login = sessionLogin(session)
             command.isNewRefused = !cold.reservation.reserve(
                 for: session.pointee.tenant, in: tenants, now: now)
         }

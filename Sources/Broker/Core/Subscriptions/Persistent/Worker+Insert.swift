@@ -86,6 +86,7 @@ extension Worker {
             tracker: progress.waits ? track(&progress) : nil, tenant: tenant,
             receivers: batch.receivers)
         task.returning = returned
+        task.topicHash = progress.topicHash
         task.isShared = returned != nil
         // An outbox or a source has a window, and would repeat a refused insert behind later ones.
         let isBounded =
@@ -231,6 +232,7 @@ extension Worker {
                     metrics.staleRoutes &+= 1
                 }
             case .qos0NotQueued: isTaken = true
+            case .denied, .filtered: countDenied(task, index, isRoutine: result[index] == .filtered)
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
@@ -239,6 +241,18 @@ extension Worker {
             trackers[tracker].pointee.isStored = true
         }
         return failure
+    }
+
+    @inline(never)
+    private func countDenied(_ task: InsertTask, _ receiver: Int, isRoutine: Bool) {
+        if task.topicHash != 0 {
+            let key = SubscriberKey(task.tenant, clientID: task.receivers[receiver])
+            isolation.recordDenial(ofTopic: task.topicHash, to: key, now: now)
+        }
+        let reason = DropReason.noSubPermission
+        dropStored(
+            reason, task, receiver, 1, .storedDropped, .storedDropped(reason: reason),
+            isRoutine: isRoutine)
     }
 
     private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
@@ -264,12 +278,12 @@ extension Worker {
 
     private func dropStored(
         _ reason: DropReason, _ task: InsertTask, _ receiver: Int, _ count: Int, _ kind: EventKind,
-        _ event: SessionEvent
+        _ event: SessionEvent, isRoutine: Bool = false
     ) {
         let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
         countDrop(
             reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
-            isClientMessage: trackers.isFromClient(task.tracker)
+            isRoutine: isRoutine, isClientMessage: trackers.isFromClient(task.tracker)
         ) {
             let cause = reason == .queueBudget ? backlogAllowance(task.tenant).cause : nil
             return record(task.tenant, name, because: cause) { .session(event) }

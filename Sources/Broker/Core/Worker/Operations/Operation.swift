@@ -189,6 +189,8 @@ final class InsertTask {
     var diversionRound: GroupDiversion.Round?
     /// The insert's share of its tenant's window; see `StoredFanOuts`.
     var charge = WindowCharge.none
+    /// See `FanOutProgress.topicHash`.
+    var topicHash: UInt64 = 0
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
         self.tenant = tenant

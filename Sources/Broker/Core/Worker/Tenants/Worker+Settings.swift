@@ -14,6 +14,8 @@ struct SettingsSweep {
     var tenants: Set<TenantSlot> = []
     /// The index of the next session cell to visit.
     var next: Int32 = 0
+    /// The node's rule file has changed, which the inboxes of its persistent sessions must know.
+    var renewsLogins = false
 }
 
 extension Worker {
@@ -48,6 +50,7 @@ extension Worker {
         }
         guard Int(sweep.next) >= sessions.cellCount else { return true }
         sweep.tenants.removeAll()
+        sweep.renewsLogins = false
         return false
     }
 
@@ -84,10 +87,11 @@ extension Worker {
             return true
         }
         let limits = tenants.queuePolicy(session.pointee.tenant).storedLimits
-        if limits == stored.limits { return true }
+        if limits == stored.limits, !sweep.renewsLogins { return true }
         let name = sessionName(session)
-        let command = LimitsCommand(
+        var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
+        if sweep.renewsLogins { command.login = sessionLogin(session) }
         let isAccepted = propose(.inbox, InboxKeys.routingKey(name), .limits) {
             InboxCommand.limits(command).encode(into: &$0)
         }

@@ -1,0 +1,33 @@
+import Base
+import Inbox
+import KV
+import Policy
+
+/// Connects the `QueueScreen` to the ranges and to the sessions of this worker.
+extension Worker {
+    /// Called at the start, and when the rules of these tenants have changed; nil stands for all.
+    func reviewQueueScreen(for changed: [TenantName]?) {
+        let ruleFile = port.accessInspector?.fileRules?.fingerprint ?? 0
+        if queueScreen.rulesChanged(for: changed, ruleFile: ruleFile), host.isClustered {
+            sweep.tenants.formUnion((0..<tenants.count).map { TenantSlot(Int32($0)) })
+            sweep.next = 0
+            sweep.renewsLogins = true
+        }
+        // Without rules, an insert costs nothing more.
+        guard port.hasAccessRules else { return host.annotateCommand = nil }
+        let owner = Unmanaged.passUnretained(self)
+        host.annotateCommand = { owner.takeUnretainedValue().screen($0, for: $1) }
+    }
+
+    private func screen(_ command: UnsafeMutableRawBufferPointer, for machine: any RangeMachine) {
+        (machine as AnyObject as? InboxMachine)?.screen(command) { session, topic, qos in
+            queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
+        }
+    }
+
+    /// See `AttachCommand.login`.
+    func sessionLogin(_ session: SessionHandle) -> [UInt8] {
+        guard sendBuffer.versions.active >= .definitions else { return [] }
+        return SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
+    }
+}

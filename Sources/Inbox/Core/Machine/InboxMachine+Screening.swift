@@ -1,0 +1,94 @@
+import Base
+import KV
+import MQTT
+
+/// A persistent session that an insert command names. Its pointers are valid during one call.
+package struct QueueReader {
+    package let tenant: UnsafeRawBufferPointer
+    package let clientID: UnsafeRawBufferPointer
+    package let user: UnsafeRawBufferPointer
+    /// See `AttachCommand.login`.
+    package let login: UnsafeRawBufferPointer
+    package let isConnected: Bool
+}
+
+/// Whether the access rules keep a message out of a queue. The raw values are `DeliveryOptions`.
+package enum ReadVerdict: UInt8 {
+    case allowed = 0
+    case denied = 0x20
+    /// Denied by rules that allow broad subscriptions on purpose, as mosquitto's do.
+    case filtered = 0x40
+}
+
+/// Keeps what a session may not read out of its queue. Rules are not part of a range's state, so
+/// the leader writes its verdicts into the command, and all replicas follow them.
+extension InboxMachine {
+    /// Does nothing unless the command is an insert. `judge` gets the topic and the QoS.
+    package func screen(
+        _ command: UnsafeMutableRawBufferPointer,
+        by judge: (QueueReader, UnsafeRawBufferPointer, UInt8) -> ReadVerdict
+    ) {
+        var fields = FieldReader(UnsafeRawBufferPointer(command))
+        guard fields.u8() == InboxLimits.formatVersion,
+            fields.u8() == InboxCommand.Kind.insert.rawValue
+        else { return }
+        let name = fields.slice16()
+        guard let tenant = tenants.find(name) else { return }
+        for _ in 0..<fields.u16() {
+            let head = InsertMessageHead(&fields)
+            var topic: UnsafeRawBufferPointer?
+            for _ in 0..<head.receiverCount {
+                let receiver = InsertReceiver(&fields)
+                guard fields.isValid else { return }
+                guard let reader = reader(receiver, in: tenant, named: name) else { continue }
+                topic = topic ?? head.topic
+                guard let topic else { return }
+                // The options precede the subscription identifiers and their count.
+                let options = fields.offset - receiver.subscriptionIDs.count - 2
+                command[options] |= judge(reader, topic, receiver.options.qos).rawValue
+            }
+        }
+    }
+
+    private func reader(
+        _ receiver: InsertReceiver, in tenant: UInt32, named name: UnsafeRawBufferPointer
+    ) -> QueueReader? {
+        // A member hands a group's message on to another member, so it must get to see it.
+        let hasGroupMark = receiver.subscriptionIDs.suffix(4).first ?? 0 >= 0x80
+        guard !hasGroupMark, !receiver.options.sparesOthers else { return nil }
+        let index = sessions.find(tenant, receiver.clientID)
+        guard index >= 0 else { return nil }
+        let session = sessions[index]
+        guard session.pointee.incarnation == receiver.incarnation,
+            !session.pointee.bytes.login.isEmpty
+        else { return nil }
+        return QueueReader(
+            tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
+            login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0)
+    }
+
+    /// The login follows the status.
+    func showLogin(_ session: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
+        let index = find(session)
+        output.respond(ticket) { writer in
+            writer.append(status: index < 0 ? .noSession : .ok)
+            if index >= 0 { writer.append(bytes16: sessions[index].pointee.bytes.login) }
+        }
+    }
+}
+
+extension InsertMessageHead {
+    /// Nil if the record is malformed.
+    var topic: UnsafeRawBufferPointer? {
+        (try? MessageRecordView.decode(RawSpan(_unsafeBytes: record))).map {
+            UnsafeRawBufferPointer(rebasing: record[$0.topic.range])
+        }
+    }
+}
+
+extension InboxQuery {
+    /// Decodes the response to `login`.
+    package static func login(in response: [UInt8]) -> [UInt8]? {
+        InboxResult.decode(response) { $0.bytes16() }
+    }
+}
