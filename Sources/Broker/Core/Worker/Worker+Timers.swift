@@ -113,7 +113,7 @@ extension Worker {
             refuseConnect(
                 session, .serverUnavailable,
                 .channel(.authError(reason: "the authenticator timed out")))
-        case .claiming, .attaching:
+        case .claiming, .attaching, .subscribing:
             refuseConnect(
                 session, .serverUnavailable,
                 .disconnect(.inboxTransientError(reason: "timed out")))

@@ -26,8 +26,6 @@ final class PendingAuthorization {
     /// The number of verdicts that have not arrived.
     var waiting = 0
     var timer = TimerID.none
-    /// The packet is not in the input, but is made from `AutoSubscribe`.
-    var isForAutoSubscribe = false
 
     init(_ waiter: Waiter, _ actions: [AccessAction]) {
         self.waiter = waiter

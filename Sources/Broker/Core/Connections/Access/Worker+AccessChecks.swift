@@ -232,7 +232,7 @@ extension Worker {
                     session.pointee.cold?.authorization = nil
                 }
                 resumeInput(session, from: .authorization)
-                if authorization.isForAutoSubscribe { beginInput(session) }
+                if session.pointee.phase == .subscribing { subscribeAutomatically(session) }
             }
         }
     }

@@ -248,7 +248,7 @@ extension Worker {
     private func reauthorize(_ session: SessionHandle) {
         switch session.pointee.phase {
         case .awaitsConnect, .authenticating, .closing: return
-        case .claiming, .attaching, .live: break
+        case .claiming, .attaching, .subscribing, .live: break
         }
         guard refetch(session) else {
             disconnectUnauthorized(session)

@@ -21,6 +21,7 @@ struct ConnectHandshake {
     /// Whether a claim has found that the client id has an owner.
     var isTakeover = false
     var connack: ConnackAdditions?
+    var pending: PendingConnack?
     /// An eviction that arrived before the claim or attach completed.
     private var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     /// The granted session expiry interval in seconds; 0xFFFFFFFF means that the session never

@@ -234,6 +234,13 @@ extension Worker {
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
+        // The next CONNACK must not report a session that the client has never had.
+        if session.pointee.phase == .subscribing,
+            session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
+        {
+            command.expirySeconds = 0
+            command.reason = .discardWill
+        }
         if command.reason == .connectionLost, let cold = session.pointee.cold {
             let tenant = tenants[session.pointee.tenant]
             command.postponeWillSeconds = cold.will.postponement(
@@ -264,7 +271,7 @@ extension Worker {
         // The exception is a persistent session's delayed will. It replaces the will that this
         // attach cancelled, until the next attach cancels it in turn.
         let isDelayed = session.pointee.cold?.will.message.map { $0.delayInterval > 0 } ?? false
-        if session.pointee.phase == .attaching, !(isDelayed && session.pointee.windows.isStored) {
+        if session.pointee.phase != .live, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
         if let will = session.pointee.cold?.will.message, !permitsWill(will, session) {

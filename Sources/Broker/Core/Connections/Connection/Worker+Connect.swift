@@ -9,7 +9,8 @@ import Policy
 ///
 /// ```
 ///   handleConnect -> authenticate (asynchronous) -> admit -> the tenant's window
-///      -> claim (inbox leader) -> attach, if anything is stored or will be -> finishConnect
+///      -> claim (inbox leader) -> attach, if anything is stored or will be
+///      -> automatic subscriptions -> finishConnect
 /// ```
 /// A step that rejects the client does so before the next step begins, so a rejection has no side
 /// effects.
@@ -282,7 +283,7 @@ extension Worker {
         {
             attach(session, sentThrough: response.sentThrough)
         } else {
-            finishConnect(session, sessionPresent: false)
+            sessionOpened(nil, session)
         }
     }
 

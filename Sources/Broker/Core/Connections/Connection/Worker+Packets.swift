@@ -268,7 +268,7 @@ extension Worker {
                 }
                 closeConnection(session, .channel(packet.channelEvent(statement)), because: cause)
             }
-        case .authenticating, .claiming, .attaching:
+        case .authenticating, .claiming, .attaching, .subscribing:
             disconnect(
                 session, fault.reasonCode, .channel(.protocolError(statement: statement)),
                 because: cause)

@@ -35,7 +35,7 @@ extension Worker {
         let session = find(ref)
         let isOwner = session?.pointee.ownerEpoch == message.ownerEpoch
         if let session,
-            session.pointee.phase == .claiming || session.pointee.phase == .attaching && isOwner
+            session.pointee.phase == .claiming || session.pointee.phase != .live && isOwner
         {
             // This connection is still claiming or attaching, and a newer one wants the same client
             // id. Defer the eviction until after CONNACK (`finishConnect`). Otherwise, under

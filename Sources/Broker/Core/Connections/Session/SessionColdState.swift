@@ -43,7 +43,7 @@ final class SessionColdState {
             || peer?.isRelayed == true
         let hasWork =
             share != nil || authorization != nil || !overflow.isEmpty || !openPublishes.isEmpty
-            || outputAllowance != 0
+            || outputAllowance != 0 || handshake.pending != nil
         let isCounted = !publishBucket.isUntouched || !bandwidth.isUntouched || reservation.isInUse
         return !hasProtocolState && !hasWork && !isCounted
     }

@@ -3,11 +3,9 @@ import Base
 /// The life cycle of a connection.
 ///
 /// ```
-///                                                +-------------------+
-///                                                |                   v
-///  awaitsConnect -> authenticating -------> claiming -> attaching -> live
-///        |                |                      |          |        |
-///        +----------------+----------------------+----------+--------+--> closing
+///  awaitsConnect -> authenticating -> claiming -> [attaching] -> [subscribing] -> live
+///        |                |              |             |               |           |
+///        +----------------+--------------+-------------+---------------+-----------+--> closing
 /// ```
 package enum SessionPhase: UInt8, CaseIterable, Sendable {
     case awaitsConnect
@@ -17,6 +15,8 @@ package enum SessionPhase: UInt8, CaseIterable, Sendable {
     /// The worker has proposed to open the session record in the inbox. A clean session needs
     /// this phase only if it has a will or replaces a persistent session.
     case attaching
+    /// The session gets its tenant's `AutoSubscribe` list. Its messages wait for CONNACK.
+    case subscribing
     case live
     /// The session has been torn down. Its cell is freed when the port reports the close.
     case closing
@@ -26,6 +26,7 @@ package enum SessionPhase: UInt8, CaseIterable, Sendable {
         case connectReceived
         case claimSent
         case attachProposed
+        case sessionOpened
         case connectAccepted
         case closed
     }
@@ -38,7 +39,8 @@ package enum SessionPhase: UInt8, CaseIterable, Sendable {
         // A claim is retried while another connection still owns the client ID.
         case .claimSent: self == .authenticating || self == .claiming ? .claiming : nil
         case .attachProposed: self == .claiming ? .attaching : nil
-        case .connectAccepted: self == .claiming || self == .attaching ? .live : nil
+        case .sessionOpened: self == .claiming || self == .attaching ? .subscribing : nil
+        case .connectAccepted: self == .claiming || self == .attaching || self == .subscribing ? .live : nil
         // Teardown returns quotas and the client ID, so it must run only once.
         case .closed: self == .closing ? nil : .closing
         }

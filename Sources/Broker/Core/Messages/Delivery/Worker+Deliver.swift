@@ -22,7 +22,11 @@ extension Worker {
     /// or dropped by policy.
     func deliver(_ message: inout Message, _ options: Delivery, to session: SessionHandle) {
         guard session.pointee.phase == .live else {
-            drop(.sessionClosed, message, session)
+            if session.pointee.phase != .subscribing {
+                drop(.sessionClosed, message, session)
+            } else if permitsDelivery(message, options.qos, session) {
+                enqueue(&message, options, session)
+            }
             return
         }
         guard permitsDelivery(message, options.qos, session) else { return }

@@ -33,6 +33,7 @@ extension Session {
     /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
     /// up by messages from shared groups or an earlier leader.
     func mayPush(_ sequence: UInt64, _ pushed: PushFlags) -> Bool {
+        if phase == .subscribing { return false }
         if flags.contains(.outputHeld), !pushed.owesPubrel { return false }
         if pushed.qos == 0 { return true }
         // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries

@@ -70,6 +70,12 @@ extension Worker {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
         if result.isStored { checkAllDeliveries(session) }
+        sessionOpened(result, session)
+    }
+
+    /// Sends CONNACK, and starts the deliveries of a persistent session.
+    func accept(_ attachment: AttachResult?, _ session: SessionHandle) {
+        guard let result = attachment else { return finishConnect(session, sessionPresent: false) }
         finishConnect(
             session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }

@@ -378,9 +378,11 @@ extension Worker {
             shareState(session).add(membership)
             grantGroupCredit(membership, session)
         }
-        guard hasMore else { return }
+        if hasMore { querySubscriptions(skip: skip + subscriptions.count, session) }
+    }
+
+    func querySubscriptions(skip next: Int, _ session: SessionHandle) {
         let name = sessionName(session)
-        let next = skip + subscriptions.count
         sendQuery(
             .inbox, InboxKeys.routingKey(name),
             .sessionSubscriptions(session.ref, skip: next),

@@ -1,25 +1,89 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 
-/// Subscribes a new connection to its tenant's `AutoSubscribe` list. The list takes the path of a
-/// SUBSCRIBE packet, with all its checks, and gets no SUBACK.
+/// Subscribes a new connection to its tenant's `AutoSubscribe` list, before CONNACK. The list takes
+/// the path of a SUBSCRIBE packet, with all its checks, and gets no SUBACK.
+///
+/// ```
+///   claim, attach -> read the session's subscriptions -> subscribe -> CONNACK
+///      -> messages that have arrived meanwhile -> retained messages -> the client's packets
+/// ```
 extension Worker {
-    /// Reads the packets after CONNECT, once the automatic subscriptions hold.
-    func beginInput(_ session: SessionHandle) {
-        if tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty
-            || !subscribeAutomatically(session)
-        {
-            resumeInput(session, from: .controlPacket)
+    /// Continues a CONNECT that has its session. `attachment` is nil if that has no record.
+    func sessionOpened(_ attachment: AttachResult?, _ session: SessionHandle) {
+        guard !tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty else {
+            return accept(attachment, session)
+        }
+        session.pointee.transition(.sessionOpened)
+        coldState(session).handshake.pending = PendingConnack(attachment, automaticEntries(session))
+        keepSubscriptions(
+            attachment?.subscriptions ?? [], skip: 0,
+            hasMore: attachment?.hasMoreSubscriptions == true, session)
+    }
+
+    /// Takes one page of the subscriptions that the session has already.
+    func keepSubscriptions(
+        _ page: [StoredSubscription], skip: Int, hasMore: Bool, _ session: SessionHandle
+    ) {
+        session.pointee.cold?.handshake.pending?.keep(page) { subscription(meantBy: $0, session) }
+        // If the query fails, the connect timeout ends the connection.
+        if hasMore { return querySubscriptions(skip: skip + page.count, session) }
+        subscribeAutomatically(session)
+    }
+
+    /// Called again when the authorizer has responded.
+    func subscribeAutomatically(_ session: SessionHandle) {
+        guard let pending = session.pointee.cold?.handshake.pending else { return }
+        guard !pending.entries.isEmpty else { return accept(pending.attachment, session) }
+        var writer = ByteWriter()
+        SubscribeRequest(packetID: 1, entries: pending.entries).encode(.v5, into: &writer)
+        writer.array.withRawSpan { bytes in
+            guard
+                case .frame(let header) = FixedHeader.decode(
+                    bytes, offset: 0, maximumPacketSize: .max),
+                case .subscribe(let packet)? = try? Packet.decode(header, bytes, .server(.v5))
+            else { return accept(pending.attachment, session) }
+            handleSubscribe(packet, bytes, session, isAutomatic: true)
         }
     }
 
-    private func subscribeAutomatically(_ session: SessionHandle) -> Bool {
-        guard session.pointee.phase == .live else { return false }
+    /// A client cannot notice that it lacks a subscription, so a failure that will pass refuses the
+    /// connection. Any other failure would shut the client out for good, and is only logged.
+    func subscribedAutomatically(_ task: SubscribeTask, _ session: SessionHandle) {
+        guard let pending = session.pointee.cold?.handshake.pending else { return }
+        let codes = task.entries.map(\.code)
+        if let resource = task.refusedFor ?? task.exhausted, codes.contains(.quotaExceeded) {
+            reportRefusedFilters(task, session)
+            refuseConnect(session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)))
+        } else if codes.contains(.implementationSpecificError) || codes.contains(.unspecifiedError) {
+            reportRefusedFilters(task, session)
+            refuseConnect(
+                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "AutoSubscribe")))
+        } else {
+            pending.task = task
+            accept(pending.attachment, session)
+        }
+    }
+
+    /// Reads the packets after CONNECT, once the automatic subscriptions have started.
+    func beginInput(_ session: SessionHandle) {
+        guard let pending = session.pointee.cold?.handshake.pending.take() else {
+            return resumeInput(session, from: .controlPacket)
+        }
+        guard session.pointee.phase == .live else { return }
+        sessions.dropColdStateIfUnused(session)
+        sendQueued(session)
+        guard let task = pending.task else { return resumeInput(session, from: .controlPacket) }
+        startDeliveries(of: task, session)
+    }
+
+    private func automaticEntries(_ session: SessionHandle) -> [SubscribeRequest.Entry] {
         let list =
             AutoSubscription.list(tenants[session.pointee.tenant].pointee.settings.autoSubscribe)
             ?? []
-        let entries = list.compactMap { one -> SubscribeRequest.Entry? in
+        return list.compactMap { one -> SubscribeRequest.Entry? in
             if let filter = one.filter.expand(
                 clientID: session.pointee.clientID, user: session.pointee.principal),
                 TopicFilter.isValid(filter)
@@ -35,18 +99,6 @@ extension Worker {
                         code: ReasonCode.topicFilterInvalid.logText))
             }
             return nil
-        }
-        guard !entries.isEmpty else { return false }
-        var writer = ByteWriter()
-        SubscribeRequest(packetID: 1, entries: entries).encode(.v5, into: &writer)
-        return writer.array.withRawSpan { bytes in
-            guard
-                case .frame(let header) = FixedHeader.decode(
-                    bytes, offset: 0, maximumPacketSize: .max),
-                case .subscribe(let packet)? = try? Packet.decode(header, bytes, .server(.v5))
-            else { return false }
-            handleSubscribe(packet, bytes, session, isAutomatic: true)
-            return true
         }
     }
 }

@@ -53,9 +53,10 @@ extension Worker {
     }
 
     func respond(_ task: SubscribeTask, _ session: SessionHandle) {
+        if task.isAutomatic { return subscribedAutomatically(task, session) }
         let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
-        if hasFailed, version != .v5 || task.isAutomatic {
+        if hasFailed, version != .v5 {
             // An MQTT 3.x UNSUBACK would report success, and a SUBACK a denial, which clients do
             // not retry. After a disconnect they try again.
             reportRefusedFilters(task, session)
@@ -66,9 +67,7 @@ extension Worker {
         let packet = SubackPacket(
             packetID: task.packetID, reasonCodes: task.entries.map(\.code))
         let limit = Int(session.pointee.packetSizeMax)
-        let isSent =
-            task.isAutomatic
-            || send(session) {
+        let isSent = send(session) {
                 packet.encode(
                     task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
             }
@@ -78,6 +77,11 @@ extension Worker {
                 .disconnect(.protocolViolation(statement: "response exceeds Maximum Packet Size")))
             return
         }
+        startDeliveries(of: task, session)
+    }
+
+    /// Follows the response, which for automatic subscriptions is CONNACK.
+    func startDeliveries(of task: SubscribeTask, _ session: SessionHandle) {
         reportResponse(task, session)
         reportRefusedFilters(task, session)
         if task.isSubscribe { grantJoined(task, session) }
@@ -100,7 +104,7 @@ extension Worker {
 
     /// Logs the rejected filters, except those that the access rules denied, which
     /// `reportDisallowed` has logged.
-    private func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
+    func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
             let exhausted = task.refusedFor ?? task.exhausted
             let cause =

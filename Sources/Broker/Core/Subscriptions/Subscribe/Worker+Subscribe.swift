@@ -45,10 +45,7 @@ extension Worker {
             task.entries.append(judged)
         }
         task.isAutomatic = isAutomatic
-        guard queryFilterPermissions(task, session) else {
-            session.pointee.cold?.authorization?.isForAutoSubscribe = isAutomatic
-            return
-        }
+        guard queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)

@@ -20,9 +20,13 @@ extension Worker {
         let isMatchLimited =
             settings.totalRetainMatchPerSecond | settings.totalRetainMatchBytesPerSecond != 0
         var exhausted: ResourceType?
+        // A connection needs all its automatic subscriptions. If refused ones kept what they had
+        // taken, none might ever get enough.
+        let hasAll =
+            task.isAutomatic ? take(rate, task.entries.count { !$0.code.isFailure }, tenant) : nil
         for position in task.entries.indices where !task.entries[position].code.isFailure {
             let entry = task.entries[position]
-            if !take(rate, 1, tenant) {
+            if !(hasAll ?? take(rate, 1, tenant)) {
                 exhausted = rate
             } else if isMatchLimited, settings.retainEnabled, entry.mayMatchRetained,
                 let used = exceedsMatchRate(tenant)

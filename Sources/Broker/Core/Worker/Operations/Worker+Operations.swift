@@ -178,7 +178,11 @@ extension Worker {
     private func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
         guard let page = SubscriptionsResponse.decode(result.array) else { return }
         withSession(ref) { session in
-            restoreMemberships(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+            if session.pointee.phase == .subscribing {
+                keepSubscriptions(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+            } else {
+                restoreMemberships(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+            }
         }
     }
 
