@@ -42,8 +42,7 @@ enum EmbeddedOptions {
                 if names.contains(name) {
                     return "\(name): an embedded node has no HTTP listener; set it to off"
                 }
-                if embedded.authenticator != nil, CustomAuthenticator.replaces(name)
-                {
+                if embedded.authenticator != nil, CustomAuthenticator.replaces(name) {
                     return "\(name): the custom authenticator replaces this option; remove it"
                 }
                 return nil

@@ -41,8 +41,10 @@ enum Safeguard: Int, CaseIterable {
         case .logins:
             // A listener that is opened for this host alone does not open the cluster.
             !configuration.listeners.contains {
-                $0.kind.isForClients && configuration.authentication(of: $0).order.contains(.anonymous)
-                    && ($0.authentication.isEmpty || configuration.authentication.anonymous == .everywhere)
+                $0.kind.isForClients
+                    && configuration.authentication(of: $0).order.contains(.anonymous)
+                    && ($0.authentication.isEmpty
+                        || configuration.authentication.anonymous == .everywhere)
             }
         case .accessRules:
             !configuration.authorisation.file.isEmpty

@@ -118,7 +118,9 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             inspector.fileRules = parts.rules
             inspector.listeners = parts.listeners
             inspector.fileBans = parts.bans
-            inspector.hasExternalLogins = parts.logins.methods.contains { $0 == .jwt || $0 == .http }
+            inspector.hasExternalLogins = parts.logins.methods.contains {
+                $0 == .jwt || $0 == .http
+            }
             inspector.isAnonymousOnly = parts.logins.methods == [.anonymous]
             inspector.hasCallback = parts.external.authoriser != nil
         }
@@ -185,7 +187,9 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
-        if client.purpose == .queue { return parts.withLock { $0.authoriser }.permissions(for: client) }
+        if client.purpose == .queue {
+            return parts.withLock { $0.authoriser }.permissions(for: client)
+        }
         if let source = bans(client) {
             return .compiled(source == .file ? Self.banned : Self.bannedInStore)
         }
@@ -254,14 +258,16 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     private static func passwords(
         _ options: Configuration.Authentication
     ) throws(PolicyFileError) -> PasswordTable {
-        options.passwordFile.isEmpty ? PasswordTable() : try PolicyFiles.passwords(options.passwordFile)
+        options.passwordFile.isEmpty
+            ? PasswordTable() : try PolicyFiles.passwords(options.passwordFile)
     }
 
     private static func authenticator(
         _ configuration: Configuration, _ passwords: PasswordAuthenticator,
         _ store: ConfigurationStore, _ external: ExternalAccess
     ) -> any Authenticator {
-        let standard = chain(configuration.authentication, configuration, passwords, store, external)
+        let standard = chain(
+            configuration.authentication, configuration, passwords, store, external)
         let others = configuration.listenerAuthentication.mapValues {
             chain($0, configuration, passwords, store, external)
         }
@@ -293,7 +299,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             })
         if options.order.contains(.store) { return chain }
         return UnlistedStoreAuthenticator(
-            inner: chain, passwords: passwords, users: stored, options: options, isAnonymousOnly: configuration.isAnonymousOnly)
+            inner: chain, passwords: passwords, users: stored, options: options,
+            isAnonymousOnly: configuration.isAnonymousOnly)
     }
 
     private static func table(

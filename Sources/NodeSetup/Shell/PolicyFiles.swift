@@ -66,7 +66,9 @@ package enum PolicyFiles {
 
 extension AccessTable {
     func listenerWarnings(_ configuration: Configuration) -> [String] {
-        warnings(ofListenersBesides: configuration.clientListenerNames, path: configuration.authorisation.file)
+        warnings(
+            ofListenersBesides: configuration.clientListenerNames,
+            path: configuration.authorisation.file)
     }
 }
 

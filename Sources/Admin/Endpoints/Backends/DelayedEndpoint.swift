@@ -37,7 +37,9 @@ enum DelayedEndpoint {
         return Array(topic.utf8)
     }
 
-    private static func selection(_ request: AdminRequest) throws(Problem) -> DelayedMessages.Selection {
+    private static func selection(_ request: AdminRequest) throws(Problem)
+        -> DelayedMessages.Selection
+    {
         .init(topic: try topic(request), user: request.query("user").map { Array($0.utf8) })
     }
 

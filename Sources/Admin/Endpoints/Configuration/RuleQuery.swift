@@ -28,7 +28,10 @@ struct RuleQuery: Sendable {
 
     /// `owner` is the tenant of the draft, or nil for the cluster's rules.
     init(_ body: Body, about owner: TenantName?, _ request: AdminRequest) throws(Problem) {
-        for (name, text) in [("topic", body.topic), ("client", body.client), ("user", body.user), ("listener", body.listener)]
+        for (name, text) in [
+            ("topic", body.topic), ("client", body.client), ("user", body.user),
+            ("listener", body.listener),
+        ]
         where (text?.utf8.count ?? 0) > Self.nameBytesMax {
             throw .member("try.\(name)", "a text of at most \(Self.nameBytesMax) bytes")
         }

@@ -3,6 +3,7 @@ import MQTT
 import NIOCore
 import NodeAPI
 import NodeServices
+import Policy
 
 /// Follows an imagined message from its publisher to one receiver, and collects the findings.
 struct DeliveryPrediction {
@@ -82,7 +83,7 @@ struct DeliveryPrediction {
             add(
                 "extendedTopicsOff", .none,
                 "\(prefix.bytes.text) is an ordinary topic level, because the tenant has "
- + "ExtendedTopics=false."
+                    + "ExtendedTopics=false."
             )
         }
     }
@@ -252,11 +253,15 @@ struct DeliveryPrediction {
     private mutating func isDeniedOffline(_ session: AdminSession, _ qos: QoS) async throws(Problem)
         -> Bool
     {
-        guard inspector.hasRules, try await client.activeVersion() >= .definitions else { return false }
-        let response = await client.ask(query.receiver.loginRequest, .any(0), within: Self.lookupTime)
+        guard inspector.hasRules, try await client.activeVersion() >= .definitions else {
+            return false
+        }
+        let response = await client.ask(
+            query.receiver.loginRequest, .any(0), within: Self.lookupTime)
         guard let login = query.receiver.login(in: response, user: session.user),
             !login.client.isSuperuser,
-            !inspector.trial(of: login.client).allows(.receive, ParsedTopic(query.topic), qos: qos.rawValue)
+            !inspector.trial(of: login.client).allows(
+                .receive, ParsedTopic(query.topic), qos: qos.rawValue)
         else { return false }
         add(
             "receiveDenied", .prevents,

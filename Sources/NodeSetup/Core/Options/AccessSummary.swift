@@ -40,7 +40,8 @@ package enum AccessSummary {
     package static func warnings(_ configuration: Configuration) -> [String] {
         configuration.listeners.flatMap { listener in
             [
-                admission(listener, configuration.authentication(of: listener)), unusedTLS(listener),
+                admission(listener, configuration.authentication(of: listener)),
+                unusedTLS(listener),
                 proxiedAPI(listener, configuration.admin),
             ].compactMap { $0 }
         } + ExternalAccessRules.warnings(configuration)

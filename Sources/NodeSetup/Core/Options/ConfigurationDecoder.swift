@@ -378,7 +378,8 @@ extension ConfigurationDecoder {
         warnIfCleared("\(path).tenant", listener.tenant, "the listener selects no tenant")
         if let mark = outcome.origins["\(path).authentication"], listener.authentication.isEmpty {
             outcome.warnings.append(
-                OptionError(mark, "\(path).authentication: is empty, so authentication.order applies"))
+                OptionError(
+                    mark, "\(path).authentication: is empty, so authentication.order applies"))
         }
         if !listener.authentication.isEmpty, !listener.kind.isForClients {
             fail(mark, "\(path).authentication: applies only to listeners for MQTT clients")

@@ -37,7 +37,8 @@ enum TenancyWarnings {
         ]
         return checks.compactMap { method, name, isEmpty in
             let path = "authentication.\(method.rawValue).\(name)"
-            guard isEmpty, configuration.loginMethods.contains(method), let mark = origins[path] else {
+            guard isEmpty, configuration.loginMethods.contains(method), let mark = origins[path]
+            else {
                 return nil
             }
             return OptionError(

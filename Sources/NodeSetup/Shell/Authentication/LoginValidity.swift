@@ -40,7 +40,8 @@ final class LoginValidity: Sendable {
             offers(.password, to: client)
                 && passwords.fingerprint(of: client.loginName) == fingerprint
         case .external(let grant):
-            sources.contains(grant.source) && (offers(.jwt, to: client) || offers(.http, to: client))
+            sources.contains(grant.source)
+                && (offers(.jwt, to: client) || offers(.http, to: client))
         case .storedPassword(let fingerprint):
             (offers(.store, to: client) || admitsAnonymous(client))
                 && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint

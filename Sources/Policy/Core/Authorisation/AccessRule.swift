@@ -89,7 +89,8 @@ package struct AccessRule: Equatable, Sendable {
         // An unknown listener may be any, so it gets every denial and no permission.
         let isAtListener =
             listeners.isEmpty || client.listener.map { holds(listeners, $0) } ?? !isAllowing
-        return user.isNamed(by: self) && isInNetwork && isAtListener && holds(clients, client.clientID)
+        return user.isNamed(by: self) && isInNetwork && isAtListener
+            && holds(clients, client.clientID)
             && holds(tenants, client.tenant.text)
     }
 
@@ -111,7 +112,9 @@ package struct AccessRule: Equatable, Sendable {
     /// The conditions on users, clients and tenants, in this order.
     var namePatterns: [[NamePattern]] { [users, clients, tenants] }
 
-    var conditionCount: Int { users.count + clients.count + tenants.count + networks.count + listeners.count }
+    var conditionCount: Int {
+        users.count + clients.count + tenants.count + networks.count + listeners.count
+    }
 
     /// A measure of the rule's memory and of the time to evaluate it; 2 for a simple rule.
     var size: Int { filters.reduce(1 + conditionCount / 4) { $0 + 1 + $1.bytes.count / 64 } }

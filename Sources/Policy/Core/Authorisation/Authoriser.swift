@@ -43,7 +43,9 @@ public struct ClientIdentity: Equatable, Sendable {
         self.init(principal, clientID: clientID, address: IPAddress(peerAddress: peerAddress))
     }
 
-    package init(_ principal: Principal, clientID: String, address: IPAddress?, listener: String? = nil) {
+    package init(
+        _ principal: Principal, clientID: String, address: IPAddress?, listener: String? = nil
+    ) {
         self.listener = listener
         tenant = principal.tenant
         user = principal.user

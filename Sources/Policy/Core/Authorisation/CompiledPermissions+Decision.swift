@@ -13,7 +13,7 @@ package enum TopicAction: Equatable, Sendable {
 extension CompiledPermissions {
     private static let denial = AccessVerdict.denied(reason: "denied by the access rules")
 
-    /// The rules must allow the inner part and the stream of a replay, and must not deny the prefix.
+    /// The rules must allow the inner part and the stream of a replay, and not deny the prefix.
     /// For a plain topic, that is `allowsPublish` or `allowsReceive`, which the message path calls
     /// directly.
     package func decide(

@@ -45,7 +45,8 @@ package struct AccessInspector: Sendable {
 
     /// A client that has logged in as `login`. `tenant` applies unless that name has a prefix.
     package func identity(
-        login: String, in tenant: TenantName, clientID: String, address: IPAddress?, listener: String = ""
+        login: String, in tenant: TenantName, clientID: String, address: IPAddress?,
+        listener: String = ""
     ) -> ClientIdentity {
         let prefixed = rule.fromUsername ? TenantName.split(login) : nil
         var principal = Principal(tenant: prefixed?.tenant ?? tenant, user: prefixed?.user ?? login)

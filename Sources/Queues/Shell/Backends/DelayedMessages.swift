@@ -24,7 +24,8 @@ package struct DelayedMessages {
     package struct Page: Sendable {
         /// All delayed messages of the shards that were asked.
         package var total = 0
-        package var items: [(id: ID, dueAt: WallTime, user: [UInt8]?, message: AdminQueuedMessage)] = []
+        package var items:
+            [(id: ID, dueAt: WallTime, user: [UInt8]?, message: AdminQueuedMessage)] = []
         package var next: ID?
     }
 
@@ -84,13 +85,15 @@ package struct DelayedMessages {
             }
             for (id, envelope) in page.items {
                 let user = MessageEnvelope(envelope).user
-                guard wanted.user == nil || wanted.user == user, let queued = Self.preview(envelope),
+                guard wanted.user == nil || wanted.user == user,
+                    let queued = Self.preview(envelope),
                     wanted.topic == nil || wanted.topic == queued.message.topic
                 else { continue }
                 result.items.append(
                     (
                         ID(inShard: id, shard: shard),
-                        WallTime(milliseconds: id.dueAt).shifted(byMilliseconds: offset), user, queued
+                        WallTime(milliseconds: id.dueAt).shifted(byMilliseconds: offset), user,
+                        queued
                     ))
             }
         }
@@ -123,7 +126,9 @@ package struct DelayedMessages {
     }
 
     /// Cancels messages for as long as a request may take. `next` is nil if none remains.
-    package func cancel(_ wanted: Selection, from start: ID?) throws(QueueError) -> (count: Int, next: ID?) {
+    package func cancel(_ wanted: Selection, from start: ID?) throws(QueueError) -> (
+        count: Int, next: ID?
+    ) {
         let deadline = EventLoop.clock + ManagementLimits.requestTime
         var count = 0
         var next = start

@@ -148,7 +148,9 @@ extension Worker {
             return authorizeDelivery(of: message.topicName, qos, session)
         }
         let origin = ReplayFilter.origin(of: message)
-        return (origin.streamTopic ?? []).withUnsafeBytes { authorizeDelivery(of: $0, qos, session) }
+        return (origin.streamTopic ?? []).withUnsafeBytes {
+            authorizeDelivery(of: $0, qos, session)
+        }
             && origin.inner.withUnsafeBytes {
                 authorizeDelivery(of: $0, through: origin.kind, qos, session)
             }

@@ -18,13 +18,16 @@ extension Worker {
     }
 
     /// Returns nil if the authorizer has been asked. `startDelayed` then gets its verdict.
-    func verdict(onDelayed message: borrowing Message, _ envelope: MessageEnvelope, _ task: OutboxTask)
+    func verdict(
+        onDelayed message: borrowing Message, _ envelope: MessageEnvelope, _ task: OutboxTask
+    )
         -> AccessVerdict?
     {
         switch check(message, envelope, isDelayed: true) {
         case .decided(let verdict): return verdict
         case .ask(let client):
-            let authorization = PendingAuthorization(.delayed(task, message.tenant), [AccessAction(message)])
+            let authorization = PendingAuthorization(
+                .delayed(task, message.tenant), [AccessAction(message)])
             let deadline = now + AccessVerdict.callbackWaitMax
             authorizations.begin(authorization, &timers, deadline: deadline) { action, token in
                 port.authorize(action, of: client, token: token)
@@ -64,7 +67,8 @@ extension Worker {
                 Array(message.topicName), isDelayed ? .delayed(seconds: nil) : .plain)
             let verdict = rules.decide(
                 .publish(retain: message.retain), topic, qos: message.qos.rawValue, of: client)
-            guard case .allowed = verdict, isDelayed ? rules.needsCallback : rules.defersToAuthoriser
+            guard case .allowed = verdict,
+                isDelayed ? rules.needsCallback : rules.defersToAuthoriser
             else { return .decided(verdict) }
             return .ask(client)
         }

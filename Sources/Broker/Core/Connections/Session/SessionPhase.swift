@@ -40,7 +40,8 @@ package enum SessionPhase: UInt8, CaseIterable, Sendable {
         case .claimSent: self == .authenticating || self == .claiming ? .claiming : nil
         case .attachProposed: self == .claiming ? .attaching : nil
         case .sessionOpened: self == .claiming || self == .attaching ? .subscribing : nil
-        case .connectAccepted: self == .claiming || self == .attaching || self == .subscribing ? .live : nil
+        case .connectAccepted:
+            self == .claiming || self == .attaching || self == .subscribing ? .live : nil
         // Teardown returns quotas and the client ID, so it must run only once.
         case .closed: self == .closing ? nil : .closing
         }

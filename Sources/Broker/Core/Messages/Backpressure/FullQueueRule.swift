@@ -43,7 +43,8 @@ package enum FullQueueRule {
         _ policy: SlowConsumerPolicy, _ receiver: Receiver, _ outcome: InsertOutcome
     ) -> (loss: Loss?, effect: Effect) {
         switch outcome {
-        case .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired, .denied, .filtered:
+        case .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired,
+            .denied, .filtered:
             return (nil, .none)
         case .storedCongested: return (nil, receiver == .isolated ? .none : .delay)
         case .rejected: return receiver == .sink ? (.queueFull, .essentialMiss) : (nil, .refuse)

@@ -16,7 +16,8 @@ struct DelayedTopic {
     /// Returns nil unless the topic has a valid delay.
     init?(_ name: [UInt8], in tenant: UnsafeMutablePointer<TenantRecord>, now: WallTime) {
         let syntax = TopicSyntax(tenant.pointee.name, tenant.pointee.settings, nil)
-        guard let parsed = try? syntax.parse(topic: name), case .delayed(let seconds?) = parsed.kind,
+        guard let parsed = try? syntax.parse(topic: name),
+            case .delayed(let seconds?) = parsed.kind,
             seconds <= Self.secondsMax
                 || (Int64(seconds) - Int64(now.milliseconds / 1_000)).magnitude <= Self.secondsMax
         else { return nil }

@@ -22,14 +22,16 @@ extension Worker {
         _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
-        guard let delayed = DelayedTopic(Array(whole[2...]), in: tenants[tenant], now: wallTime) else {
+        guard let delayed = DelayedTopic(Array(whole[2...]), in: tenants[tenant], now: wallTime)
+        else {
             return refusePublish(packet, whole, .delayInvalid, session)
         }
         delayed.prefixed.withUnsafeBytes { topic in
             if let refusal = refusal(of: packet, topic, bytes, session) {
                 return refusePublish(packet, topic, refusal, session)
             }
-            guard permits(.publish(retain: packet.retain), delayed.parsed, packet.qos, session) else {
+            guard permits(.publish(retain: packet.retain), delayed.parsed, packet.qos, session)
+            else {
                 return refusePublish(packet, whole, .notAuthorized, session)
             }
             guard let origin = origin(of: packet, topic, session) else { return }
@@ -37,7 +39,8 @@ extension Worker {
                 message.withStamps(
                     tenants[tenant].pointee.settings.stamps, user: session.pointee.principal
                 ) {
-                    let command = delayed.command(for: &$0, of: storedIdentity(session), on: address.node)
+                    let command = delayed.command(
+                        for: &$0, of: storedIdentity(session), on: address.node)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored

@@ -22,9 +22,9 @@ extension Worker {
         progress.source = PublishSource(
             plan: plan, publisher: message.publisherHash, tenant: message.tenant)
         if isolation.plans.isObserving {
- isolation.plans.observe(message, plan, now: now)
- progress.topicHash = BucketHash.hash(message.topicName)
-}
+            isolation.plans.observe(message, plan, now: now)
+            progress.topicHash = BucketHash.hash(message.topicName)
+        }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
@@ -67,7 +67,8 @@ extension Worker {
         if case .outbox(let task) = origin {
             // The groups' inboxes may be in different ranges, and one client may be a member of
             // several groups. A queued message has not proposed its inserts yet.
-            task.holdsLane = progress.tracker != nil && plan.groups.count > 1
+            task.holdsLane =
+                progress.tracker != nil && plan.groups.count > 1
                 && plan.groupsMayShareMember(in: sendBuffer.versions.active)
             if isQueued { task.holdsLane = true }
             if !task.holdsLane { outboxFannedOut(task) }

@@ -1,5 +1,6 @@
 import Base
 import KV
+import Policy
 
 /// The publishes of one publisher that have not been fanned out, oldest first.
 final class PublishLine {

@@ -1,5 +1,6 @@
 import Base
 import Dist
+import Policy
 
 /// A publish in a `PublishLine`.
 ///

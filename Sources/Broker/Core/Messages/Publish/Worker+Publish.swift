@@ -206,7 +206,9 @@ extension Worker {
             if ReservedTopics.forbids(topic[2...], clientID: session.pointee.names.clientID) {
                 return .topicReserved
             }
-            if isDelayed(UnsafeRawBufferPointer(rebasing: topic[2...]), session) { return .isDelayed }
+            if isDelayed(UnsafeRawBufferPointer(rebasing: topic[2...]), session) {
+                return .isDelayed
+            }
         }
         if !settings.pointee.settings.topicLimits.allow(topic) { return .topicInvalid }
         return accessRefusal(topic, packet, session)

@@ -41,7 +41,8 @@ extension Worker {
     }
 
     @inline(never)
-    private func wait(_ message: inout Message, _ origin: PublishOrigin, after search: RouteSearch) {
+    private func wait(_ message: inout Message, _ origin: PublishOrigin, after search: RouteSearch)
+    {
         let publish = join(&message, origin)
         settle(publish, as: state(of: publish, after: search))
     }

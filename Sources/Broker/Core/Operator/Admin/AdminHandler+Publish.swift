@@ -36,7 +36,9 @@ extension AdminHandler {
         let settings = worker.tenants[tenant].pointee.settings
         var message = publish.message
         if settings.extendedTopics, TopicPrefix(of: message.topic) == .delayed {
-            message.topic = DelayedTopic(message.topic, in: worker.tenants[tenant], now: worker.wallTime)?.topic ?? []
+            message.topic =
+                DelayedTopic(message.topic, in: worker.tenants[tenant], now: worker.wallTime)?.topic
+                ?? []
         }
         if let fault = message.fault(settings, isSystem: publish.isSystem) { return refuse(fault) }
         return tenant
@@ -44,7 +46,9 @@ extension AdminHandler {
 
     /// Nil unless the admitted message is delayed.
     func delayCommand(_ source: AdminMessage, _ tenant: TenantSlot) -> DelayCommand? {
-        guard let delayed = DelayedTopic(source.topic, in: worker.tenants[tenant], now: worker.wallTime)
+        guard
+            let delayed = DelayedTopic(
+                source.topic, in: worker.tenants[tenant], now: worker.wallTime)
         else { return nil }
         var source = source
         var command = DelayCommand?.none

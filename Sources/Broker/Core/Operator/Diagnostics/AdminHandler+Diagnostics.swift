@@ -75,7 +75,8 @@ extension AdminHandler {
             }
         let names = settings.essentialSubscribers
         return DeliveryForecast(
-            check: check, settings: settings, syntax: worker.syntax(of: check.name.tenant), nodeLoad: worker.nodeLoad,
+            check: check, settings: settings, syntax: worker.syntax(of: check.name.tenant),
+            nodeLoad: worker.nodeLoad,
             isLoopLate: worker.overload.isLate(at: worker.now),
             unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
             isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },

@@ -25,7 +25,9 @@ extension Worker {
     /// Builds the current credit message; nil if the session is not persistent or has to wait. If
     /// the leader that receives it does not know the session, the connection is closed.
     func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
-        guard session.pointee.windows.isStored, session.pointee.phase != .subscribing, let stored = session.pointee.stored else {
+        guard session.pointee.windows.isStored, session.pointee.phase != .subscribing,
+            let stored = session.pointee.stored
+        else {
             return nil
         }
         if restarts { stored.restart() }

@@ -70,7 +70,7 @@ extension Worker {
         }
     }
 
-    /// Returns the publisher's message that is being committed on the same topic, if quotas need it.
+    /// Returns the publisher's open commit on the same topic, if the tenant's quotas need it.
     private func replacePrevious(with task: RetainTask, on topic: UnsafeRawBufferPointer)
         -> RetainTask?
     {

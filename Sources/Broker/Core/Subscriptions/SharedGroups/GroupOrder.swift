@@ -177,8 +177,9 @@ extension RoutePlan {
         return members.contains { member in
             member.isStored
                 ? !clients.insert(BucketHash.hash(string(member.clientID))).inserted
-                : version < .definitions || FilterToken(member.token).hasOtherGroups
-                    && hasOtherGroup(onWorkerOf: member)
+                : version < .definitions
+                    || FilterToken(member.token).hasOtherGroups
+                        && hasOtherGroup(onWorkerOf: member)
         }
     }
 

@@ -26,7 +26,8 @@ extension Worker {
         guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
         else { return true }
         let isAllowed = authorizeDelivery(
-            of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session)
+            of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
+        )
         if !isAllowed, sendBuffer.versions.active >= .isolation,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {

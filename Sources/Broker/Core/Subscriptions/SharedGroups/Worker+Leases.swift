@@ -242,7 +242,8 @@ extension Worker {
             // The client's queue did not grow, so no additional client acknowledgement will release
             // this lease.
             groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
-        case .noSession, .denied, .filtered: groupAcknowledgements.add(lease.membership, lease.sequence, .released)
+        case .noSession, .denied, .filtered:
+            groupAcknowledgements.add(lease.membership, lease.sequence, .released)
         case nil:
             // The message may already be stored. Retrying is safe, because the inbox deduplicates
             // it.

@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// A topic filter that reads a stream.
 ///

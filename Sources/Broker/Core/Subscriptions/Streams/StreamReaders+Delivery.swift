@@ -77,7 +77,9 @@ extension StreamReaders {
                 var message = Message(record: item.record, tenant: subscription.tenant)
                 guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
                     message.remainingSeconds(worker.messageTime) != 0,
-                    worker.authorizeDelivery(of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
+                    worker.authorizeDelivery(
+                        of: message.topicName, through: filter.parsed.kind, options.maximumQoS,
+                        session)
                 else { return .skipped }
                 (message.publisher, message.qos, message.retain) = (
                     publisher, options.maximumQoS, false

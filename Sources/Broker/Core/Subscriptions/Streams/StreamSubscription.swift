@@ -38,7 +38,9 @@ final class StreamSubscription {
     private(set) var pageMessages = 32
 
     init?(_ stored: StoredReplay, serial: UInt64, _ session: SessionHandle, tenantName: [UInt8]) {
-        guard let filter = ParsedTopic(replay: stored.subscription.filter).flatMap(ReplayFilter.init) else { return nil }
+        guard
+            let filter = ParsedTopic(replay: stored.subscription.filter).flatMap(ReplayFilter.init)
+        else { return nil }
         (self.serial, self.session, tenant) = (serial, session.ref, session.pointee.tenant)
         (self.filter, self.stored) = (filter, stored)
         reader = StreamReader(stored.cursor, tenant: tenantName, filter: filter.inner)

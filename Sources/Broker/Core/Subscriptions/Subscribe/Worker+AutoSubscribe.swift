@@ -56,11 +56,14 @@ extension Worker {
         let codes = task.entries.map(\.code)
         if let resource = task.refusedFor ?? task.exhausted, codes.contains(.quotaExceeded) {
             reportRefusedFilters(task, session)
-            refuseConnect(session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)))
-        } else if codes.contains(.implementationSpecificError) || codes.contains(.unspecifiedError) {
+            refuseConnect(
+                session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)))
+        } else if codes.contains(.implementationSpecificError) || codes.contains(.unspecifiedError)
+        {
             reportRefusedFilters(task, session)
             refuseConnect(
-                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "AutoSubscribe")))
+                session, .serverUnavailable,
+                .disconnect(.inboxTransientError(reason: "AutoSubscribe")))
         } else {
             pending.task = task
             accept(pending.attachment, session)

@@ -68,9 +68,9 @@ extension Worker {
             packetID: task.packetID, reasonCodes: task.entries.map(\.code))
         let limit = Int(session.pointee.packetSizeMax)
         let isSent = send(session) {
-                packet.encode(
-                    task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
-            }
+            packet.encode(
+                task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
+        }
         guard isSent else {
             disconnect(
                 session, .implementationSpecificError,

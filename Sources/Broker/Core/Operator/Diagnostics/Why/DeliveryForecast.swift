@@ -126,12 +126,17 @@ struct DeliveryForecast {
     private func ways(_ session: SessionHandle) -> [ParsedTopic.Kind] {
         let groups = (session.pointee.cold?.share?.memberships ?? [])
             .map { syntax.parse(sharedName: $0.filter) }
-            .filter { TopicMatch.matches(filter: $0.inner.span.bytes, topic: check.topic.span.bytes) }
+            .filter {
+                TopicMatch.matches(filter: $0.inner.span.bytes, topic: check.topic.span.bytes)
+            }
         return check.role == .groupMember && !groups.isEmpty ? groups.map(\.kind) : [.plain]
     }
 
-    private func denial(_ action: TopicAction, _ topic: ParsedTopic, _ access: AccessState) -> String? {
-        let verdict = access.rules?.decide(action, topic, qos: check.qos.rawValue, of: access.identity)
+    private func denial(_ action: TopicAction, _ topic: ParsedTopic, _ access: AccessState)
+        -> String?
+    {
+        let verdict = access.rules?.decide(
+            action, topic, qos: check.qos.rawValue, of: access.identity)
         guard case .denied(let reason)? = verdict else { return nil }
         return reason
     }
