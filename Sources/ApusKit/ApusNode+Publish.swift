@@ -41,7 +41,7 @@ extension ApusNode {
 
     /// Publishes a message to the whole cluster. Access rules do not apply.
     ///
-    /// With QoS 1 and 2, a return guarantees the same as a PUBACK. Messages to one topic are
+    /// With QoS 1 and 2, a return guarantees the same as a PUBACK. Messages of one QoS are
     /// delivered in order if each call is awaited before the next.
     /// - Throws: `Failure`, or `CancellationError`, after which the message may still be published.
     @discardableResult
