@@ -257,6 +257,13 @@ class Cluster:
             node.wait_ready()
         return nodes
 
+    def start_with_front(self, options):
+        """Starts a store node and a front node, and returns them in that order."""
+        store = self.add_node(options | {"cluster.role": "store"})
+        store.options["listeners.links"] = store.links
+        store.start()
+        return [store, self.join({"cluster.role": "front"})]
+
     def join(self, options=None):
         """Starts a further node with the first node's options, and returns it when it is ready."""
         first = self.nodes[0]

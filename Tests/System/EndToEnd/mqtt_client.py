@@ -1,4 +1,4 @@
-"""A small blocking MQTT 3.1.1 and 5 client that shows reason codes and properties."""
+"""A small blocking MQTT 3.1, 3.1.1 and 5 client that shows reason codes and properties."""
 
 import collections
 import socket
@@ -42,6 +42,10 @@ def prefixed(value):
 
 def varint(number):
     return bytes([number]) if number < 128 else bytes([number % 128 + 128]) + varint(number // 128)
+
+
+def packet(kind, body, flags):
+    return bytes([kind << 4 | flags]) + varint(len(body)) + body
 
 
 def encode_properties(properties):
@@ -92,14 +96,14 @@ class Reader:
 class Client:
     """Connects and waits for CONNACK. A refusal raises nothing: check `code`.
 
-    `version` is 5 or 4 (MQTT 3.1.1). `will` is (topic, payload) or (topic, payload, properties).
+    `version` is 5, 4 (MQTT 3.1.1) or 3 (MQTT 3.1). `will` is (topic, payload) or (topic, payload, properties).
     `tls` is an `ssl.SSLContext`. `source` is a local
     loopback address to connect from. Further keywords are CONNECT properties, named as in PROPERTIES. With
     `clean=False`, `session_expiry` defaults to an hour.
     """
 
     def __init__(self, address, client_id="", *, user=None, password=None, version=5, clean=True, keep_alive=0,
-                 will=None, tls=None, source=None, timeout=10, **properties):
+                 will=None, will_qos=0, will_retain=False, tls=None, source=None, timeout=10, **properties):
         host, port = address.rsplit(":", 1)
         self.version, self.timeout = version, timeout
         self.socket = socket.create_connection((host, int(port)), timeout, (source, 0) if source else None)
@@ -110,7 +114,9 @@ class Client:
         if not clean:
             properties.setdefault("session_expiry", 3600)
         flags = clean << 1 | bool(will) << 2 | (password is not None) << 6 | (user is not None) << 7
-        body = prefixed("MQTT") + struct.pack("!BBH", version, flags, keep_alive)
+        if will:
+            flags |= will_qos << 3 | will_retain << 5
+        body = prefixed("MQIsdp" if version == 3 else "MQTT") + struct.pack("!BBH", version, flags, keep_alive)
         body += self._properties(properties) + prefixed(client_id)
         if will:
             body += self._properties(dict(*will[2:])) + prefixed(will[0]) + prefixed(will[1])
@@ -148,6 +154,25 @@ class Client:
             self.send(PUBREL, packet_id, 2)
             self.expect(PUBCOMP)
         return code
+
+    def publish_all(self, messages):
+        """Sends every `Message` in one write. Returns the reason codes of those with QoS 1 or 2, as they arrive."""
+        packets = []
+        for topic, payload, qos, retain, properties in messages:
+            body = prefixed(topic) + (self._next_id() if qos else b"") + self._properties(properties)
+            packets.append(packet(PUBLISH, body + as_bytes(payload), qos << 1 | retain))
+        self.socket.settimeout(self.timeout)
+        self.socket.sendall(b"".join(packets))
+        codes, unfinished = [], sum(message.qos > 0 for message in messages)
+        while unfinished:
+            kind, reader = self._read_packet(time.monotonic() + self.timeout)
+            if kind in (PUBACK, PUBREC):
+                codes.append((reader.rest + b"\0")[2])
+            if kind == PUBREC and codes[-1] < 128:
+                self.send(PUBREL, reader.take(2), 2)
+            elif kind in (PUBACK, PUBREC, PUBCOMP):
+                unfinished -= 1
+        return codes
 
     def receive(self, timeout=None):
         """Returns the next `Message`, which has been acknowledged. Raises TimeoutError or Closed."""
@@ -205,7 +230,7 @@ class Client:
 
     def send(self, kind, body=b"", flags=0):
         try:
-            self.socket.sendall(bytes([kind << 4 | flags]) + varint(len(body)) + body)
+            self.socket.sendall(packet(kind, body, flags))
         except ConnectionError:
             pass  # The next read raises Closed, with the reason code if the server sent one.
 
