@@ -3,11 +3,15 @@
 
 Each round loads one ACL file into both brokers and plays the same scenario: live, shared, retained and
 queued messages, and wills. The brokers must deliver the same messages, give the same SUBACK and
-PUBACK verdicts, and keep the same clients connected. Exits with 1 at the first difference.
+PUBACK verdicts, and keep the same clients connected.
+
+Each round also has pipelined bursts, which mosquitto and Apus with two loops must deliver in the same order across
+topics. Exits with 1 at the first difference.
 """
 
 import argparse
 import base64
+import contextlib
 import getpass
 import hashlib
 import json
@@ -32,9 +36,8 @@ CLIENT_IDS = ["c1", "c2", "hall/1", "a", "b", "x#y", "ann", "100%"]
 LEVELS = ["a", "b", "ann", "c1", "", "100%", "%temp", "x y", "$app"]
 # Every client may read SYNC, and the user "sync" may write it. See Run.settle.
 SYNC = "zz/sync"
-CONNECT_FLAGS_OFFSET = 7
-WILL_FLAG = 0x04
-WILL_QOS_1 = 0x08
+# mosquitto allows a client 20 unfinished QoS 2 publishes.
+BURST_LENGTH = 20
 
 
 @dataclass
@@ -122,16 +125,10 @@ class Client(mqtt_client.Client):
         super().__init__(
             f"127.0.0.1:{port}", actor.client_id, user=actor.user, password="secret" if actor.user else None,
             version=actor.version, clean=not actor.is_stored, timeout=PATIENCE_SECONDS,
-            will=(actor.will, "will") if actor.will else None)
+            # With QoS 1, both brokers queue the will for the offline sessions.
+            will=(actor.will, "will") if actor.will else None, will_qos=1)
         if self.code:
             raise ConnectionError(f"CONNACK {self.code:#x} for {actor}")
-
-    def send(self, kind: int, body: bytes = b"", flags: int = 0) -> None:
-        """Gives a will QoS 1, so that both brokers queue it for the offline sessions."""
-        packet = bytearray(body)
-        if kind == mqtt_client.CONNECT and packet[CONNECT_FLAGS_OFFSET] & WILL_FLAG:
-            packet[CONNECT_FLAGS_OFFSET] |= WILL_QOS_1
-        super().send(kind, packet, flags)
 
     def record_message(self) -> None:
         message = self.receive()
@@ -243,12 +240,14 @@ def stop(process):
     process.wait()
 
 
-def start_apus(program, folder):
+def start_apus(program, folder, loops=1):
     ready = folder / "ready.json"
     command = [program, "serve", "--data", folder / "data", "--ready-file", ready]
     for setting in [
         "listeners.tcp=127.0.0.1:0",
-        "loops=1",
+        f"loops={loops}",
+        # A busy machine must not make Apus shed QoS 0.
+        "limits.loopLag=60s",
         "storage=memory",
         "authentication.order=password,anonymous",
         f"authentication.passwordFile={folder}/passwords",
@@ -271,6 +270,10 @@ def start_mosquitto(program, folder):
         f"password_file {folder}/passwords\nacl_file {folder}/acl\n"
     )
     return start([program, "-c", configuration], log, lambda: " running" in log.read_text()), port
+
+
+def exit_with_difference(seed, apus):
+    sys.exit(f"seed {seed} differs; repeat it with: {sys.argv[0]} --apus {apus} --seed {seed} --rounds 1")
 
 
 def play(seed, apus, mosquitto):
@@ -302,8 +305,51 @@ def play(seed, apus, mosquitto):
                 run.close()
     if problems:
         print(scenario.acl, *enumerate(scenario.actors), *sorted(problems), sep="\n")
-        sys.exit(f"seed {seed} differs; repeat it with: {sys.argv[0]} --apus {apus} --seed {seed} --rounds 1")
+        exit_with_difference(seed, apus)
     return sum(fact[1] == "received" for fact in expected)
+
+
+def random_burst(rng, prefix, qos):
+    """Mixes a known topic with new topics and retained messages, which take longer to route."""
+    levels = [rng.choice(["known", f"new-{qos}-{number}"]) for number in range(BURST_LENGTH)]
+    return [mqtt_client.Message(f"{prefix}/{level}", str(number), qos, rng.random() < 0.25, {})
+            for number, level in enumerate(levels)]
+
+
+def arrival_orders(port, seed):
+    """Returns the order in which a burst of each QoS reaches a clean session, a persistent session and a group."""
+    rng, prefix, orders = random.Random(seed), f"burst/{seed}", {}
+    with contextlib.ExitStack() as stack:
+        def connect(name):
+            return stack.enter_context(mqtt_client.Client(
+                f"127.0.0.1:{port}", f"{name}-{seed}", clean=name != "persistent", timeout=PATIENCE_SECONDS))
+
+        publisher, readers = connect("publisher"), {name: connect(name) for name in ("clean", "persistent", "member")}
+        for name, reader in readers.items():
+            reader.subscribe(f"$share/g/{prefix}/#" if name == "member" else f"{prefix}/#")
+        for qos in rng.sample(range(3), 3):
+            publisher.publish_all(random_burst(rng, prefix, qos))
+            for name, reader in readers.items():
+                orders[f"QoS {qos} to {name}"] = [int(reader.receive().payload) for _ in range(BURST_LENGTH)]
+    return orders
+
+
+def compare_order(seeds, apus, mosquitto):
+    """Exits if the brokers differ. This is apart from `play`, whose SYNC could overtake QoS 0 from another loop."""
+    with tempfile.TemporaryDirectory(prefix="apus-differential-") as name, contextlib.ExitStack() as stack:
+        folder = Path(name)
+        (folder / "acl").write_text("topic readwrite burst/#\n")
+        (folder / "passwords").write_text(password_line("sync", False))
+        process, mosquitto_port = start_mosquitto(mosquitto, folder)
+        stack.callback(stop, process)
+        process, apus_port = start_apus(apus, folder, loops=2)
+        stack.callback(stop, process)
+        for seed in seeds:
+            expected, found = arrival_orders(mosquitto_port, seed), arrival_orders(apus_port, seed)
+            for case in expected:
+                if expected[case] != found[case]:
+                    print(f"{case}\nmosquitto: {expected[case]}\nApus:      {found[case]}")
+                    exit_with_difference(seed, apus)
 
 
 def main():
@@ -314,6 +360,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=200)
     options = parser.parse_args()
     seeds = range(options.seed, options.seed + options.rounds)
+    compare_order(seeds, options.apus, options.mosquitto)
     delivered = sum(play(seed, options.apus, options.mosquitto) for seed in seeds)
     print(f"{options.rounds} ACL files, {delivered} messages delivered by both brokers, no difference")
 
