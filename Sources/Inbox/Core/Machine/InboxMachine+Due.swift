@@ -103,7 +103,10 @@ extension InboxMachine {
             if let at = queue.index(of: sequence) { removeEntry(index, at, output) }
         }
         queue.findNextExpiry()
-        reportDropped(index, .messageExpired, expired.count, output)
+        // A member that holds an entry delivers or counts it.
+        let leases = sessions[index].pointee.leases
+        let dropped = expired.count { leases?.isLeased($0) != true }
+        reportDropped(index, .messageExpired, dropped, output)
         loadPagedEntries(index, output)
     }
 
