@@ -18,6 +18,7 @@ struct DeliveryPrediction {
     private let inspector: AccessInspector
     private let maySeeAllTenants: Bool
     private let hasExtendedTopics: Bool
+    private let syntax: TopicSyntax
     private(set) var findings: [Finding] = []
     /// The subscription by which the receiver would get the message.
     private(set) var subscription: AdminSubscription?
@@ -29,8 +30,10 @@ struct DeliveryPrediction {
         client = request.client
         inspector = request.inspector
         maySeeAllTenants = request.caller.tenant == nil
-        hasExtendedTopics =
-            request.configurationStore.tenants.settings(for: query.receiver.tenant).extendedTopics
+        let store = request.configurationStore
+        let settings = store.tenants.settings(for: query.receiver.tenant)
+        hasExtendedTopics = settings.extendedTopics
+        syntax = TopicSyntax(query.receiver.tenant, settings, store.snapshot)
     }
 
     /// A range without a quorum is a finding and not an error, because it is a reason for missing
@@ -169,13 +172,20 @@ struct DeliveryPrediction {
 
     /// Adds the findings of the worker that has the session's connection, or of any worker.
     private mutating func check(
-        _ role: DeliveryCheck.Role, _ name: AdminSessionName, _ session: AdminSession?, _ qos: QoS
+        _ role: DeliveryCheck.Role, _ name: AdminSessionName, _ session: AdminSession?, _ qos: QoS,
+        group: AdminGroup? = nil
     ) async throws(Problem) {
         var check = DeliveryCheck(
             role, name, topic: query.topic, qos: qos, payloadBytes: query.payloadBytes)
         check.token = session?.owner?.token
         check.storedMessages = Int(session?.queuedMessages ?? 0)
         check.storedBytes = Int(clamping: session?.queuedBytes ?? 0)
+        if let group,
+            TopicPrefix(of: group.name) == .share || group.queuedMessages > check.storedMessages
+        {
+            check.storedMessages = group.queuedMessages
+            check.storedBytes = group.queuedBytes
+        }
         let target = session?.owner.map { AdminGateway.Target.address($0.address) } ?? .any(0)
         guard
             case .diagnostic(let response) = try await client.queryOrThrow(
@@ -229,8 +239,12 @@ struct DeliveryPrediction {
                     "Its subscription \(Self.quoted(excluded.filter)) has the option No Local, "
                         + "which excludes the client's own messages.")
             }
-            add("noMatchingFilter", .prevents, match.mismatchText)
-            return try await check(.unsubscribed, query.receiver, session, query.qos)
+            let position = findings.count
+            try await check(.unsubscribed, query.receiver, session, query.qos)
+            if session.owner == nil { try await checkStoredReplays(session) }
+            guard !findings.contains(.replaying) else { return }
+            let mismatch = Finding("noMatchingFilter", .prevents, match.mismatchText)
+            return findings.insert(mismatch, at: position)
         }
         subscription = chosen
         let qos = min(query.qos, chosen.options.maximumQoS)
@@ -240,37 +254,54 @@ struct DeliveryPrediction {
             "subscribed", .none,
             "Its subscription \(Self.quoted(chosen.filter)) matches, and delivers the message with "
                 + "QoS \(qos.rawValue).\(note)")
-        let isShared = SubscriptionMatch.isShared(chosen.filter)
-        if isShared { await describeGroup(chosen.filter, isOnline: session.owner != nil) }
-        if !isShared, session.owner == nil, try await isDeniedOffline(session, qos) { return }
-        try await check(isShared ? .groupMember : .subscriber, query.receiver, session, qos)
-        guard isShared, chosen.filter.count < UInt16.max else { return }
+        guard SubscriptionMatch.isShared(chosen.filter) else {
+            if session.owner == nil, try await isDeniedOffline(session, [.plain], qos) { return }
+            return try await check(.subscriber, query.receiver, session, qos)
+        }
+        let group = await findGroup(chosen.filter)
+        describe(group, isOnline: session.owner != nil)
+        try await check(.groupMember, query.receiver, session, qos, group: group)
+        guard chosen.filter.count < UInt16.max else { return }
         let queue = AdminSessionName(tenant: query.receiver.tenant, clientID: [0] + chosen.filter)
         try await check(.groupMember, queue, nil, qos)
     }
 
+    private mutating func checkStoredReplays(_ session: AdminSession) async throws(Problem) {
+        guard syntax.hasStreams else { return }
+        let response = await client.ask(
+            query.receiver.replaysRequest, .any(0), within: Self.lookupTime)
+        let ways = query.receiver.replays(in: response)
+            .filter { syntax.delivers(query.topic, to: $0) }.map(\.kind)
+        guard !ways.isEmpty else { return }
+        findings.append(.replaying)
+        if try await isDeniedOffline(session, ways, query.qos) { return }
+        add("queued", .delays, "The replay continues when the client reconnects.")
+    }
+
     /// Applies this node's rules to the last login of an offline session, as its range does.
-    private mutating func isDeniedOffline(_ session: AdminSession, _ qos: QoS) async throws(Problem)
-        -> Bool
-    {
+    private mutating func isDeniedOffline(
+        _ session: AdminSession, _ ways: [ParsedTopic.Kind], _ qos: QoS
+    ) async throws(Problem) -> Bool {
         guard inspector.hasRules, try await client.activeVersion() >= .definitions else {
             return false
         }
         let response = await client.ask(
             query.receiver.loginRequest, .any(0), within: Self.lookupTime)
         guard let login = query.receiver.login(in: response, user: session.user),
-            !login.client.isSuperuser,
-            !inspector.trial(of: login.client).allows(
-                .receive, ParsedTopic(query.topic), qos: qos.rawValue)
+            !login.client.isSuperuser
         else { return false }
+        let trial = inspector.trial(of: login.client)
+        for way in ways
+        where trial.allows(.receive, ParsedTopic(query.topic, way), qos: qos.rawValue) {
+            return false
+        }
         add(
             "receiveDenied", .prevents,
             "The access rules do not let the client read this topic with its last login.")
         return true
     }
 
-    private mutating func describeGroup(_ name: [UInt8], isOnline: Bool) async {
-        let group = await findGroup(name)
+    private mutating func describe(_ group: AdminGroup?, isOnline: Bool) {
         if isOnline, let group, group.members == 1 {
             return add(
                 "sharedGroup", .none,

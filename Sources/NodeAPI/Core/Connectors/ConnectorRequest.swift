@@ -36,7 +36,7 @@ package struct ConnectorRequest: Equatable, Sendable {
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget
     }
 
-    /// Its client ID begins with a zero byte.
+    /// Its client ID begins with a zero byte. A query within a node may name a client's session.
     package let queue: AdminSessionName
     package let action: Action
 
@@ -77,8 +77,9 @@ package struct ConnectorRequest: Equatable, Sendable {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         queue = AdminSessionName(
             tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-        guard QueueRole(queue.clientID).acceptsConnectorRequests,
-            let kind = Kind(rawValue: try reader.readUInt8(bytes))
+        let role = QueueRole(queue.clientID)
+        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)),
+            role.acceptsConnectorRequests || role.isClient && kind == .query
         else { throw ByteShortage() }
         switch kind {
         case .command: action = .command(try reader.bytes32(bytes))

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// The definition of a stream. Stored from `ClusterVersion.budgets`.
 ///
@@ -48,6 +49,16 @@ package struct StoredStream: StoredRecord {
     package var keyText: String { keyLevel.map { "topic[\($0)]" } ?? "topic" }
     package var subject: String { "stream '\(name)'" }
     package var ageMilliseconds: UInt64 { UInt64(age / .milliseconds(1)) }
+
+    /// Whether the stream takes messages with this topic.
+    package func keeps(_ topic: [UInt8]) -> Bool {
+        guard !isDeleted else { return false }
+        return topics.contains { filter in
+            Array(filter.utf8).withRawSpan {
+                TopicMatch.matches(filter: $0, topic: topic.span.bytes)
+            }
+        }
+    }
 
     package var problem: String? {
         guard TenantName(name) != nil, (1...Self.partitionsMax).contains(partitions),

@@ -95,7 +95,16 @@ package struct TopicSyntax: Sendable {
         return shared
     }
 
-    private var hasStreams: Bool { configuration?.count(of: .stream, in: .only(tenant)) ?? 0 > 0 }
+    /// Whether a replay gets the messages on a topic: its stream keeps them and its filter matches.
+    package func delivers(_ topic: [UInt8], to replay: ParsedTopic) -> Bool {
+        guard case .replay(let name, _, _) = replay.kind,
+            let stream = configuration?.stream(String(decoding: name, as: UTF8.self), in: tenant)
+        else { return false }
+        return stream.record.keeps(topic)
+            && TopicMatch.matches(filter: replay.inner.span.bytes, topic: topic.span.bytes)
+    }
+
+    package var hasStreams: Bool { configuration?.count(of: .stream, in: .only(tenant)) ?? 0 > 0 }
 
     private func subscription(ofDeclared group: [UInt8]) -> [UInt8]? {
         configuration?.group(String(decoding: group, as: UTF8.self), in: tenant)

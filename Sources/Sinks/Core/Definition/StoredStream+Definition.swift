@@ -24,11 +24,6 @@ extension StoredStream {
         }
     }
 
-    /// Whether the stream takes messages with this topic.
-    package func keeps(_ topic: [UInt8]) -> Bool {
-        !isDeleted && topics.contains { TopicText.matches(Array($0.utf8), topic) }
-    }
-
     private static func keyLevel(_ text: String) throws(DefinitionError) -> Int? {
         let level = (0...keyLevelMax).first { text == "topic[\($0)]" }
         guard level != nil || text == "topic" else {

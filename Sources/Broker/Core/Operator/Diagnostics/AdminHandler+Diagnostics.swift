@@ -74,9 +74,10 @@ extension AdminHandler {
                 SubscriberKey($0, clientID: check.name.clientID)
             }
         let names = settings.essentialSubscribers
+        let replays = session.flatMap { worker.streams?.subscriptions(of: $0.ref) } ?? []
         return DeliveryForecast(
             check: check, settings: settings, syntax: worker.syntax(of: check.name.tenant),
-            nodeLoad: worker.nodeLoad,
+            replays: replays.map(\.filter.parsed), nodeLoad: worker.nodeLoad,
             isLoopLate: worker.overload.isLate(at: worker.now),
             unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
             isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },

@@ -25,7 +25,7 @@ package struct DeliveryCheck: Equatable, Sendable {
     package let topic: [UInt8]
     package let qos: QoS
     package let payloadBytes: Int
-    /// The queue of a persistent session, which only its range knows.
+    /// The queue of a persistent session or of the member's group, which only its range knows.
     package var storedMessages = 0
     package var storedBytes = 0
 

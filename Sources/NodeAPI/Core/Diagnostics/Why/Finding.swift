@@ -33,3 +33,8 @@ package struct Finding: Equatable, Sendable {
         text = try reader.text(bytes)
     }
 }
+
+extension Finding {
+    package static let replaying = Finding(
+        "replaying", .none, "It reads a stream that keeps the message, with a matching filter.")
+}

@@ -8,6 +8,8 @@ struct DeliveryForecast {
     let check: DeliveryCheck
     let settings: TenantSettings
     let syntax: TopicSyntax
+    /// Those of the client's connection.
+    let replays: [ParsedTopic]
     let nodeLoad: NodeLoad
     /// Whether the loop of the client's connection is lagging.
     let isLoopLate: Bool
@@ -25,14 +27,17 @@ struct DeliveryForecast {
         case (.none, _): return limitFindings()
         case (.publisher, let session?):
             found = [publishAccess(session), loadFinding()]
+        case (.unsubscribed, let session?) where !matchingReplays.isEmpty:
+            found = [.replaying, receiveAccess(session), sizeFinding(session)]
         case (.unsubscribed, let session?): found = [subscribeAccess(session)]
         case (.groupMember, let session?):
-            found = [receiveAccess(session), sizeFinding(session)]
+            found = [receiveAccess(session), sizeFinding(session), groupQueue(session)]
+        case (.groupMember, nil): found = [groupQueue(nil)]
         case (.subscriber, let session?):
             found = [receiveAccess(session), sizeFinding(session)]
             found += connectedQueue(session)
         case (.subscriber, nil): found = offlineQueue()
-        case (.publisher, nil), (.unsubscribed, nil), (.groupMember, nil): break
+        case (.publisher, nil), (.unsubscribed, nil): break
         }
         if check.role == .subscriber || check.role == .groupMember {
             found.append(isolationFinding)
@@ -107,7 +112,8 @@ struct DeliveryForecast {
     private func receiveAccess(
         _ session: SessionHandle
     ) -> Finding? {
-        guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
+        guard session.pointee.flags.contains(.checksDelivery) || check.role == .unsubscribed,
+            let access = session.pointee.access
         else { return nil }
         let denials = ways(session).map { denial(.receive, ParsedTopic(check.topic, $0), access) }
         guard !denials.contains(nil), case let general?? = denials.first else {
@@ -122,8 +128,13 @@ struct DeliveryForecast {
             "The access rules do not let the client read this topic: \(reason).")
     }
 
+    private var matchingReplays: [ParsedTopic] {
+        replays.filter { syntax.delivers(check.topic, to: $0) }
+    }
+
     /// The prefixes of the subscriptions through which the client would get the message.
     private func ways(_ session: SessionHandle) -> [ParsedTopic.Kind] {
+        if check.role == .unsubscribed { return matchingReplays.map(\.kind) }
         let groups = (session.pointee.cold?.share?.memberships ?? [])
             .map { syntax.parse(sharedName: $0.filter) }
             .filter {
@@ -207,6 +218,13 @@ struct DeliveryForecast {
             isStored ? diskFinding : nil, mustWait ? backlog : nil,
             mustWait || isStored ? fullQueue(messages, bytes) : nil,
         ]
+    }
+
+    /// An ordered group queues its messages at the member.
+    private func groupQueue(_ session: SessionHandle?) -> Finding? {
+        let messages = max(check.storedMessages, session?.pointee.windows.queue.count ?? 0)
+        let bytes = max(check.storedBytes, session?.pointee.windows.queue.byteCount ?? 0)
+        return messages == 0 ? nil : fullQueue(messages, bytes)
     }
 
     private func offlineQueue() -> [Finding?] {
