@@ -345,15 +345,16 @@ class Rounds:
 
         self.check_only_receiver(sink, lambda row: row.at_full_sink, "overflow", resume)
 
-    def test_a_sink_that_drops_its_oldest_counts_only_what_is_lost(self):
+    def test_a_sink_that_drops_its_oldest_counts_what_leaves_its_queue(self):
+        """The queue holds two messages. Older ones may still arrive, if the sink has read them ahead."""
         self.open_tenant("lossy-sink")
         sink, count = Sink("sink", definition={"queueBytes": "4KiB", "whenFull": "dropOldest"}), 8
         sink.open(self.tenant, is_stalled=True)
         for number in range(1, count + 1):
             self.assertEqual(self.operator.publish(f"m/{number}", "x" * 1500), 0)
         sink.resume()
-        self.assertFalse(sink.read_until([(f"m/{count}", "x" * 1500)]))
-        self.check_books([sink], count, {"overflow"})
+        self.assertFalse(sink.read_until([(f"m/{number}", "x" * 1500) for number in (count - 1, count)]))
+        self.check_drops(overflow=count - 2)
 
 
 class TwoLoopTests(Rounds, unittest.TestCase):
