@@ -45,10 +45,8 @@ extension Worker {
         var last = 0
         while offset < bytes.count {
             if session.pointee.pause.isPaused || session.pointee.phase == .closing {
-                // A connection that waits for CONNACK is read only until more input arrives.
-                if session.pointee.phase != .live, session.pointee.phase != .closing {
-                    port.pauseInput(session.pointee.connection)
-                }
+                // During a takeover, a paused connection is read until more input arrives.
+                if session.pointee.phase != .closing { port.pauseInput(session.pointee.connection) }
                 break
             }
             let limit = packetSizeLimit(session)
