@@ -16,15 +16,19 @@ final class PendingConnack {
         self.entries = entries
     }
 
-    /// Leaves a resumed session's subscriptions alone. One is replaced only if that changes nothing
-    /// but to raise its QoS. `name` returns the name under which a filter is stored.
+    /// Leaves a resumed session's subscriptions alone, except that it raises their QoS. `name`
+    /// returns the name under which a filter is stored.
     func keep(_ existing: [StoredSubscription], name: ([UInt8]) -> [UInt8]) {
-        entries.removeAll { entry in
+        entries = entries.compactMap { entry in
             let filter = name(entry.filter)
-            guard let own = existing.first(where: { $0.filter == filter }) else { return false }
+            guard let own = existing.first(where: { $0.filter == filter }) else { return entry }
             let options = SubscriptionOptions(rawValue: own.options)
-            return own.subscriptionID != 0 || options.maximumQoS >= entry.options.maximumQoS
-                || options.with(maximumQoS: entry.options.maximumQoS) != entry.options
+            // Replacing a subscription would remove its identifier.
+            guard own.subscriptionID == 0, options.maximumQoS < entry.options.maximumQoS else {
+                return nil
+            }
+            return SubscribeRequest.Entry(
+                filter: entry.filter, options: options.with(maximumQoS: entry.options.maximumQoS))
         }
     }
 }
