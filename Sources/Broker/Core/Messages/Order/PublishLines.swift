@@ -8,9 +8,6 @@ final class PublishLine {
     let key: UInt64
     /// The connection that has last added a publish, if one has.
     var connection: SessionRef?
-    /// The newest retained message of each topic that is being committed, by topic hash. Only
-    /// tenants with a quota on retained messages use it.
-    var committing: [UInt64: RetainTask] = [:]
     fileprivate let tenant: TenantSlot
     fileprivate var publishes: ArraySlice<WaitingPublish?> = []
     fileprivate var retained = PublishLines.Load()
@@ -55,16 +52,17 @@ struct PublishLines: ~Copyable {
     private var recent: PublishLine?
     /// The retained messages of each tenant, by its index.
     private var tenantLoads: [Load] = []
+    /// The newest retained message of each topic that is in a line. Never iterated.
+    private var newestRetained: [UInt64: WaitingPublish] = [:]
+    /// The lines in which a publish has stopped following another.
+    private var freed: [PublishLine] = []
     private(set) var isEmpty = true
     /// The size of the publishes that are not retained.
     private(set) var byteCount = 0
 
     /// A line and its publishes refer to each other.
     deinit {
-        for line in lines.values {
-            line.publishes = []
-            line.committing = [:]
-        }
+        for line in lines.values { line.publishes = [] }
     }
 
     /// An outbox counts as a publisher of its own: its messages are ordered only among themselves.
@@ -98,12 +96,40 @@ struct PublishLines: ~Copyable {
         return line
     }
 
+    /// Makes a retained message wait for the one before it on its topic, and returns that one.
+    /// Subscribers then end up with the same message as the store. A publish waits only for older
+    /// ones, so lines cannot block each other.
+    mutating func follow(with publish: WaitingPublish, topicKey: UInt64) -> WaitingPublish? {
+        publish.topicKey = topicKey
+        let previous = newestRetained.updateValue(publish, forKey: topicKey)
+        // An older message may be waiting for a will; see `queryReplacedWill`.
+        if let previous, previous.line !== publish.line, !publish.origin.isWill {
+            previous.follower = publish
+            publish.isFollowing = true
+        }
+        return previous
+    }
+
+    mutating func takeFreed() -> PublishLine? { freed.popLast() }
+
+    private mutating func removeFromTopic(_ publish: WaitingPublish) {
+        if let follower = publish.follower.take() {
+            follower.isFollowing = false
+            freed.append(follower.line)
+        } else if let index = newestRetained.index(forKey: publish.topicKey),
+            newestRetained.values[index] === publish
+        {
+            newestRetained.remove(at: index)
+        }
+    }
+
     /// A line ends with its last publish.
     mutating func removeFirst(of line: PublishLine) {
         // A slice keeps the elements before its start alive.
         guard let publish = line.publishes[line.publishes.startIndex].take() else { return }
         line.publishes.removeFirst()
         count(publish, -1)
+        if publish.isRetained { removeFromTopic(publish) }
         guard line.publishes.isEmpty else { return }
         lines[line.key] = nil
         isEmpty = lines.isEmpty

@@ -37,8 +37,13 @@ extension Worker {
     func settle(_ publish: WaitingPublish, as state: WaitingPublish.State) {
         if case .busy = state { return }
         publish.state = state
-        let line = publish.line
-        guard line.first === publish else { return }
+        guard publish.line.first === publish else { return }
+        advance(publish.line)
+        while let line = lines.takeFreed() { advance(line) }
+    }
+
+    private func advance(_ line: PublishLine) {
+        guard line.first != nil else { return }
         // Receivers that are behind pause the connection as if it were being read.
         let reading = input.reading
         input.setReading(line.connection.flatMap { find($0)?.index })
@@ -52,6 +57,7 @@ extension Worker {
 
     /// Fans out the first publish of a line. Returns false if it still has to wait.
     private func release(_ publish: WaitingPublish) -> Bool {
+        guard !publish.isFollowing else { return false }
         // The fan-out may add to the line, which must not move meanwhile.
         switch exchange(&publish.state, with: .busy) {
         case .busy: return false

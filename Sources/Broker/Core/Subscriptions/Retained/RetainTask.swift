@@ -5,15 +5,11 @@ import Policy
 /// A retained message that is being committed, or waits for the will that it has replaced.
 final class RetainTask {
     let publish: WaitingPublish
-    /// Its key in `PublishLine.committing`, if it has been entered there.
-    var topicHash: UInt64?
     /// Tenant quota reserved for the message until its range has accounted for it.
     var reservedTopics = 0
     var reservedBytes = 0
     /// The exhausted tenant resource, if any. The message may then only replace an existing one.
     var exhausted: ResourceType?
-    /// The size of the topic's retained message after this one, if the quotas have room for it.
-    var coveredBytes: Int?
     /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
     var replacedWill: (bucket: UInt16, deadline: Instant)?
 
@@ -27,7 +23,9 @@ final class RetainTask {
     func releaseQuota(_ tenants: inout TenantRegistry) {
         tenants.giveBack(.totalRetainTopics, reservedTopics, tenant)
         tenants.giveBack(.totalRetainMessageSpaceBytes, reservedBytes, tenant)
-        (reservedTopics, reservedBytes, coveredBytes) = (0, 0, nil)
+        reservedTopics = 0
+        reservedBytes = 0
+        publish.coveredBytes = nil
     }
 }
 

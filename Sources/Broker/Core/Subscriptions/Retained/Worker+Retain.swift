@@ -16,7 +16,8 @@ extension Worker {
     @inline(never)
     func retain(_ message: inout Message, _ publish: WaitingPublish) {
         let task = RetainTask(publish)
-        let previous = replacePrevious(with: task, on: message.topicName)
+        let topicKey = hash.hash(message.topicName, salt: UInt64(message.tenant.index))
+        let previous = lines.follow(with: publish, topicKey: topicKey)
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
@@ -70,20 +71,6 @@ extension Worker {
         }
     }
 
-    /// Returns the publisher's open commit on the same topic, if the tenant's quotas need it.
-    private func replacePrevious(with task: RetainTask, on topic: UnsafeRawBufferPointer)
-        -> RetainTask?
-    {
-        let tenant = tenants[task.tenant]
-        guard
-            tenant.pointee.settings.totalRetainTopics != 0
-                || tenant.pointee.settings.totalRetainMessageSpaceBytes != 0
-        else { return nil }
-        let topicHash = hash.hash(topic)
-        task.topicHash = topicHash
-        return task.publish.line.committing.updateValue(task, forKey: topicHash)
-    }
-
     /// Meters a retained message. Returns the exhausted rate limit, if any.
     private func exceedsRetainRate(_ size: Int, _ tenant: TenantSlot) -> ResourceType? {
         guard take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
@@ -98,7 +85,7 @@ extension Worker {
     /// Reserves quota for a retained message until its range has accounted for it. If the quota is
     /// exhausted, the message may only replace an existing retained message on its topic that is at
     /// least as large.
-    private func reserveRetained(_ task: RetainTask, after previous: RetainTask?) {
+    private func reserveRetained(_ task: RetainTask, after previous: WaitingPublish?) {
         let tenant = tenants[task.tenant]
         // The message takes the place of the one before it, which has its own reservation.
         let replaced = previous?.coveredBytes
@@ -117,7 +104,7 @@ extension Worker {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
             }
         }
-        if task.exhausted == nil { task.coveredBytes = task.record.count }
+        if task.exhausted == nil { task.publish.coveredBytes = task.record.count }
     }
 
     private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {
@@ -275,10 +262,6 @@ extension Worker {
 
     /// Ends a commit. A message that is not routed must have its outcome already.
     private func endCommit(_ task: RetainTask, isRouted: Bool) {
-        let line = task.publish.line
-        if let topic = task.topicHash, line.committing[topic] === task {
-            line.committing[topic] = nil
-        }
         guard isRouted else { return settle(task.publish, as: .finished) }
         var message = task.publish.message()
         findRoutes(of: task.publish, &message)
