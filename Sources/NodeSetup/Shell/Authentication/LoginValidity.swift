@@ -5,7 +5,6 @@ final class LoginValidity: Sendable {
     let methods: Set<Configuration.AuthenticationMethod>
     private let standard: Configuration.Authentication
     private let byListener: [String: Configuration.Authentication]
-    private let servesClients: Bool
     /// See `ExternalAccess.sources`.
     private let sources: Set<UInt64>
     private let passwords: PasswordAuthenticator
@@ -18,7 +17,6 @@ final class LoginValidity: Sendable {
         methods = configuration.loginMethods
         standard = configuration.authentication
         byListener = configuration.listenerAuthentication
-        servesClients = configuration.cluster.role.servesClients
         self.sources = sources
         self.passwords = passwords
         self.store = store
@@ -26,8 +24,8 @@ final class LoginValidity: Sendable {
 
     func holds(for client: ClientIdentity) -> Bool {
         switch client.purpose {
+        case .connection where client.isFromOtherNode: acceptsRemoteCredentials(of: client)
         case .connection: acceptsCredentials(of: client)
-        case .willOfOtherNode: acceptsRemoteCredentials(of: client)
         case .delayedMessage: hasUser(of: client)
         case .queue: true
         }
@@ -82,10 +80,8 @@ final class LoginValidity: Sendable {
             || passwords.fingerprint(of: client.loginName) != nil
         switch client.login?.method ?? .anonymous {
         case .password:
-            // A node that checks no passwords cannot know what the other nodes' files contain.
-            let knowsUsers =
-                !standard.passwordFile.isEmpty || servesClients && methods.contains(.store)
-            return exists || !knowsUsers
+            // A node without a password file cannot know what another node's file contains.
+            return exists || client.isFromOtherNode && standard.passwordFile.isEmpty
         case .storedPassword: return exists
         case .anonymous, .certificate, .external: return true
         }

@@ -74,7 +74,7 @@ extension ClientIdentity {
         }
         self.init(principal, clientID: clientID, address: address)
         if reader.remaining > 0 { listener = try Self.text(bytes, &reader) }
-        if acceptedBy != node { purpose = .willOfOtherNode }
+        isFromOtherNode = acceptedBy != node
     }
 
     private static func method(

@@ -20,6 +20,8 @@ public struct ClientIdentity: Equatable, Sendable {
     package var login: Login?
     /// In a call of `judge`: cancelled when the verdict is no longer awaited. Not compared by `==`.
     package var cancellation: Cancellation?
+    /// Another node has accepted the login, with its own files and options. Not compared by `==`.
+    package var isFromOtherNode = false
     /// The name of the client's listener. Nil if it was stored before `ClusterVersion.definitions`.
     /// Not compared by `==`.
     package var listener: String?
@@ -27,11 +29,9 @@ public struct ClientIdentity: Equatable, Sendable {
     package var purpose = Purpose.connection
 
     /// What permissions are wanted for. It decides how much of the login must still be valid.
-    package enum Purpose: Sendable {
-        /// A connection, or its will on the node that has accepted it.
+    package enum Purpose: UInt8, Sendable {
+        /// A connection, or its will.
         case connection
-        /// Another node has accepted the login, with its own files and options.
-        case willOfOtherNode
         /// It belongs to the user, and outlasts the credentials and a ban for flapping.
         case delayedMessage
         /// What a persistent session may read. Only the operator's rules count, because the client
