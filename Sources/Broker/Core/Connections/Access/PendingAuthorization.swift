@@ -16,7 +16,7 @@ final class PendingAuthorization {
     enum Waiter {
         case session(SessionRef, Purpose)
         /// A delayed message that is due.
-        case delayed(OutboxTask, TenantSlot)
+        case delayed(DueCheck)
     }
 
     let waiter: Waiter

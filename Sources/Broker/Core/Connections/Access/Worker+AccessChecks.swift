@@ -207,8 +207,10 @@ extension Worker {
     private func authorizationFinished(_ authorization: PendingAuthorization) {
         switch authorization.waiter {
         case .session(let ref, let purpose): resume(ref, purpose, with: authorization)
-        case .delayed(let task, let tenant):
-            startDelayed(task, tenant, known: authorization.verdicts[0])
+        case .delayed(let check):
+            check.verdict = authorization.verdicts[0]
+            guard let (task, tenant) = check.waiter.take() else { return }
+            isOutboxHome(task.publisher) ? startDelayed(task, tenant) : putBack(task)
         }
     }
 

@@ -17,23 +17,56 @@ extension Worker {
         }
     }
 
-    /// Returns nil if the authorizer has been asked. `startDelayed` then gets its verdict.
+    /// Returns nil if the authorizer has been asked. `startDelayed` is then called again.
     func verdict(
         onDelayed message: borrowing Message, _ envelope: MessageEnvelope, _ task: OutboxTask
     )
         -> AccessVerdict?
     {
+        let source = task.source
+        let earlier = outboxQueues[source.identity]?.checks.removeValue(forKey: source.sequence)
         switch check(message, envelope, isDelayed: true) {
         case .decided(let verdict): return verdict
         case .ask(let client):
-            let authorization = PendingAuthorization(
-                .delayed(task, message.tenant), [AccessAction(message)])
-            let deadline = now + AccessVerdict.callbackWaitMax
-            authorizations.begin(authorization, &timers, deadline: deadline) { action, token in
-                port.authorize(action, of: client, token: token)
+            let request: DueCheck
+            if let earlier, now < earlier.expiresAt {
+                request = earlier
+            } else {
+                request = ask(about: message, of: client)
             }
-            return authorization.verdicts[0]
+            guard request.verdict == nil else { return request.verdict }
+            request.waiter = (task, message.tenant)
+            outboxQueues[source.identity]?.checks[source.sequence] = request
+            askAhead(in: source.identity, message.tenant)
+            return nil
         }
+    }
+
+    /// Asks about the messages that wait behind the one that has started.
+    private func askAhead(in outbox: UInt64, _ tenant: TenantSlot) {
+        for ready in outboxQueues[outbox]?.queue ?? []
+        where outboxQueues[outbox]?.checks[ready.source.sequence] == nil {
+            let envelope = MessageEnvelope(ready.record)
+            ready.record[envelope.recordOffset...].withUnsafeBytes {
+                let message = Message(record: $0, tenant: tenant)
+                guard case .ask(let client) = check(message, envelope, isDelayed: true) else {
+                    return
+                }
+                let request = ask(about: message, of: client)
+                outboxQueues[outbox]?.checks[ready.source.sequence] = request
+            }
+        }
+    }
+
+    private func ask(about message: borrowing Message, of client: ClientIdentity) -> DueCheck {
+        let request = DueCheck(now: now)
+        let authorization = PendingAuthorization(.delayed(request), [AccessAction(message)])
+        let deadline = now + AccessVerdict.callbackWaitMax
+        authorizations.begin(authorization, &timers, deadline: deadline) { action, token in
+            port.authorize(action, of: client, token: token)
+        }
+        request.verdict = authorization.verdicts[0]
+        return request
     }
 
     private enum Check {

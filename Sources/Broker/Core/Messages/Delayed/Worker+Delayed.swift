@@ -98,29 +98,33 @@ extension Worker {
         finish(origin, origin.isStored ? .queueFull : .refused(.quotaExceeded))
     }
 
-    /// Publishes a delayed message that is due, unless its user has lost the right to. `known` is
-    /// the verdict that an earlier call has waited for.
-    func startDelayed(_ task: OutboxTask, _ tenant: TenantSlot, known: AccessVerdict? = nil) {
-        guard let stored = task.ready?.record, port.hasCurrentAccessRules,
-            known == nil || isOutboxHome(task.publisher)
-        else { return putBack(task) }
+    /// Publishes a delayed message that is due, unless its user has lost the right to.
+    func startDelayed(_ task: OutboxTask, _ tenant: TenantSlot) {
+        guard let stored = task.ready?.record, port.hasCurrentAccessRules else {
+            return putBack(task)
+        }
         let envelope = MessageEnvelope(stored)
         stored[envelope.recordOffset...].withUnsafeBytes {
             var message = Message(record: $0, tenant: tenant)
             message.publishedAt = messageTime
             message.wallOffset = clock.wallOffset
-            guard let verdict = known ?? verdict(onDelayed: message, envelope, task) else { return }
+            guard let verdict = verdict(onDelayed: message, envelope, task) else { return }
             if case .failed(let reason) = verdict {
                 let publisher = Array(message.publisher)
                 events.report(.accessControlError, tenant) {
                     record(tenant, publisher) { .access(.accessControlError(cause: reason)) }
                 }
             }
+            let isOldest = outboxQueues.postponed.isOldest(
+                task.source, of: message.publisherHash, fingerprint: BucketHash.hash(stored),
+                now: messageTime)
             switch applyErrorPolicy(to: verdict, tenant) {
-            case .allowed: publish(&message, .outbox(task))
-            // The message was acknowledged, so it waits for the authorizer to work again.
-            case .failed: putBack(task)
+            case .allowed where isOldest:
+                outboxQueues.postponed.finish(task.source, of: message.publisherHash)
+                publish(&message, .outbox(task))
+            case .allowed, .failed: postpone(message, stored, task)
             case .denied(let cause):
+                outboxQueues.postponed.finish(task.source, of: message.publisherHash)
                 dropDelayed(
                     stored, tenant, .noPubPermission,
                     EventCause("a delayed message is no longer allowed: " + cause))
@@ -128,6 +132,26 @@ extension Worker {
                 outboxFannedOut(task)
             }
         }
+    }
+
+    /// The message was acknowledged, so it waits for the authorizer. See `PostponedMessages`.
+    private func postpone(_ message: borrowing Message, _ envelope: [UInt8], _ task: OutboxTask) {
+        let dueAt = outboxQueues.postponed.postpone(
+            task.source, of: message.publisherHash, fingerprint: BucketHash.hash(envelope),
+            now: messageTime)
+        guard let dueAt else { return putBack(task) }
+        let command = DelayCommand(
+            tenant: task.publisher.tenant, topic: Array(message.topicName), dueAt: dueAt,
+            delayMilliseconds: 0, envelope: envelope)
+        store(command, message.tenant, for: task)
+    }
+
+    /// Stores the message of an outbox once, and before that outbox's next one.
+    func store(_ command: DelayCommand, _ tenant: TenantSlot, for task: OutboxTask) {
+        var command = command
+        command.source = task.source
+        task.holdsLane = true
+        store(command, tenant, .outbox(task))
     }
 
     func dropDelayed(

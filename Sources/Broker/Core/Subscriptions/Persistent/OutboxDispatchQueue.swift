@@ -23,7 +23,9 @@ package struct OutboxDispatchQueue {
     /// outcome.
     var queueFull: Set<UInt64> = []
     /// Sorted by sequence; bounded by the inbox's window.
-    private var queue: [OutboxReadyMessage] = []
+    private(set) var queue: [OutboxReadyMessage] = []
+    /// For delayed messages that are queued or have just started, by sequence.
+    var checks: [UInt64: DueCheck] = [:]
     /// The sequence of the message that has started but whose commands are not all proposed yet.
     private var inFlight: UInt64?
     /// Whether a message was rejected and its retry is not due yet.
@@ -75,6 +77,7 @@ package struct OutboxDispatchQueue {
     mutating func giveUpQueue() {
         for ready in queue { giveUp(ready.source.sequence) }
         queue = []
+        checks = [:]
     }
 }
 
@@ -99,6 +102,7 @@ package struct OutboxDispatchQueues {
     private let keptMax: Int
     /// The outboxes whose queues resume when the outbox timer fires.
     var retries = DelayedList<UInt64>(delay: WorkerLimits.outboxRetryAfter, kind: .outbox)
+    var postponed = PostponedMessages()
 
     package init(keptMax: Int) {
         let count = max(1, keptMax / Self.keptPerPartMax)

@@ -67,10 +67,8 @@ extension Worker {
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
         guard let tenant = tenants.register(name) else { return putBack(task) }
-        if var command = DelayCommand(outboxEntry: ready.record) {
-            command.source = ready.source
-            task.holdsLane = true
-            return store(command, tenant, .outbox(task))
+        if let command = DelayCommand(outboxEntry: ready.record) {
+            return store(command, tenant, for: task)
         }
         if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
             return startDelayed(task, tenant)
