@@ -209,7 +209,7 @@ struct AccessRuleTests {
         ("allow publish # network=10.0.0.0/40", 1, "not a valid network"),
         ("allow publish # qos=3", 1, "'3' is not a valid QoS"),
         ("allow publish # retain=2", 1, "the value '2'"),
-        ("allow subscribe $share/g/a", 1, "remove the prefix"),
+        ("deny subscribe $share/g", 1, "without a filter"),
         ("allow publish a\u{1}b", 1, "U+0001"), ("allow publish # qos=", 1, "empty value"),
         ("allow publish,subscribe devices/%c/#   # only its own", 1, "comment after the rule"),
         ("allow publish a/b qos=0 #", 1, "comment after the rule"),

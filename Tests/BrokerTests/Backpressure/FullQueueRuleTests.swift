@@ -16,7 +16,8 @@ struct FullQueueRuleTests {
     private static let sessions: [Rule.Receiver] = [.standard, .isolated, .essential]
     private static let full: [InsertOutcome] = [.droppedFullMessages, .droppedFullBytes]
     private static let others: [InsertOutcome] = [
-        .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired,
+        .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired, .denied,
+        .filtered,
     ]
     private static let rows: [Row] = [
         (all, Rule.Receiver.allCases, others, nil, .none),

@@ -109,7 +109,23 @@ struct FanOutSliceTests {
         #expect(rig.rig.rigWorkers.allSatisfy { $0.worker.load.trackers == 0 })
     }
 
-    @Test("a message on another topic overtakes a fan-out in progress")
+    @Test(
+        "a publisher's message on another topic waits for its fan-out in progress",
+        arguments: [0, 1])
+    func acrossTopics(worker: Int) throws {
+        let rig = try stage(slice: 2)
+        let last = readers(rig, 12, "many")[11]
+        #expect(rig.subscribe(last, "few") == "0x2")
+        let publisher = rig.connect("publisher", to: worker)
+        let payloads = (0..<20).map { "\($0)" }
+        for (index, payload) in payloads.enumerated() {
+            publisher.publish(index % 2 == 0 ? "many" : "few", payload, qos: .atLeastOnce)
+        }
+        #expect(rig.settle { last.received.count == payloads.count })
+        #expect(last.payloads == payloads)
+    }
+
+    @Test("another publisher's message on another topic overtakes a fan-out in progress")
     func bystander() throws {
         let rig = try stage(slice: 2)
         let readers = readers(rig, 12, "a")

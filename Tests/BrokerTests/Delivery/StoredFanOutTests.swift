@@ -39,6 +39,19 @@ struct StoredFanOutTests {
         #expect(readers.allSatisfy { $0.payloads == payloads })
     }
 
+    @Test("the publisher's message on another topic waits for them", arguments: QoS.allCases)
+    func acrossTopics(qos: QoS) {
+        let chosen = [readers[0], readers[15], readers[29]]
+        for reader in chosen { #expect(rig.subscribe(reader, "few") == "0x2") }
+        let publisher = rig.connect("publisher")
+        let payloads = (0..<8).map { "\($0)" }
+        for (index, payload) in payloads.enumerated() {
+            publisher.publish(index % 2 == 0 ? "all/a" : "few", payload, qos: qos)
+        }
+        #expect(rig.settle { chosen.allSatisfy { $0.received.count == payloads.count } })
+        #expect(chosen.allSatisfy { $0.payloads == payloads })
+    }
+
     @Test("another tenant's stored message does not wait for them")
     func otherTenant() {
         let quietReader = rig.connect("quiet-reader", expiry: 600, user: "quiet/u")
