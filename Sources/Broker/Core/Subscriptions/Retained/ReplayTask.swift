@@ -8,15 +8,16 @@ final class ReplayTask {
     let session: SessionRef
     let filter: [UInt8]
     let maximumQoS: QoS
-    let subscriptionID: UInt32
     let isWildcard: Bool
+    let subscriptionID: UInt32
+    /// The message time of the SUBACK.
+    private let startedAt: WallTime
     /// The position of the next page. A wildcard filter queries every range in turn. An exact
     /// filter queries only the range of its topic.
     var position = RetainPosition()
     /// The key of the next range whose version must be queried before the replay waits for its
     /// client. Nil if no version query is needed.
     var survey: [UInt8]?
-    private var hasAllVersions = false
     /// The version of each range when the replay began, by the range's first key, in key order.
     private var snapshots: [(key: [UInt8], version: UInt64)] = []
     /// The number of messages that the tenant's limit still allows.
@@ -28,19 +29,22 @@ final class ReplayTask {
     var charge = WindowCharge.none
     /// Whether the last query failed and the failure has been reported.
     var isFailing = false
-    /// The number of messages that are being inserted into the session's own inbox.
-    var inserting = 0
+    private var hasAllVersions = false
     var hasEnded = false
-    /// The SUBSCRIBE that started the replay, for as long as the replay keeps the connection's
-    /// input paused.
-    var holder: SubscribeTask?
     /// Set when the filter is unsubscribed or subscribed to again. This replay then sends nothing
     /// more.
     var isCancelled = false
+    /// The number of messages that are being inserted into the session's own inbox.
+    var inserting = 0
+    /// The SUBSCRIBE that started the replay, for as long as the replay keeps the connection's
+    /// input paused.
+    var holder: SubscribeTask?
 
     init(
-        session: SessionRef, filter: [UInt8], maximumQoS: QoS, subscriptionID: UInt32, left: Int
+        session: SessionRef, filter: [UInt8], maximumQoS: QoS, subscriptionID: UInt32, left: Int,
+        now: WallTime
     ) {
+        startedAt = now
         self.session = session
         self.filter = filter
         self.maximumQoS = maximumQoS
@@ -74,6 +78,13 @@ final class ReplayTask {
         }
         snapshots.append((key, version))
         return version
+    }
+
+    /// Whether a message from that time came after the SUBACK, and its live copy may be on its way.
+    /// Clocks differ between nodes, so this is a reason to wait for the copy, not to rely on it.
+    func expectsLiveCopy(from time: WallTime, now: WallTime) -> Bool {
+        let distance = max(time, now).milliseconds - min(time, now).milliseconds
+        return time >= startedAt && now > startedAt && distance < WorkerLimits.liveCopyMilliseconds
     }
 
     /// Starts querying the versions of the remaining ranges, which must be known before the replay

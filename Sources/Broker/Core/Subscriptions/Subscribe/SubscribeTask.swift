@@ -76,7 +76,7 @@ final class SubscribeTask {
     /// The packet's share of `InputScheduler.subscribing`, until the last response has arrived.
     var charge = WindowCharge.none
     /// The number of retained-message replays for which the connection's input is paused.
-    var replaying = 0
+    var replaying: Int32 = 0
     var incarnation: UInt64 = 0
     /// The ticket of the admin request that this task serves, if any. No SUBACK or UNSUBACK is sent
     /// in that case.
