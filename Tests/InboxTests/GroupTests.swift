@@ -353,7 +353,7 @@ struct GroupTests {
         credit("anna", token: 1, 1)
         #expect(leased().map(\.text) == ["1"])
         host.pass(seconds: 6)
-        #expect(host.takeDrops().map(\.reason) == [.messageExpired])
+        #expect(host.takeDrops().isEmpty, "the member has delivered it")
         acknowledge(1)
         _ = insert("2", incarnation)
         #expect(leased().map(\.text) == ["2"])

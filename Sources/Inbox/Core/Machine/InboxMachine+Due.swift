@@ -95,17 +95,18 @@ extension InboxMachine {
             let queue = sessions[index].pointee.queue, queue.nextExpiry <= time.milliseconds
         else { return }
         var expired: [UInt64] = []
+        var dropped = 0
         for entry in queue.entries[queue.head...]
         where !entry.isRemoved && !entry.isReleased && isExpired(entry) {
             expired.append(entry.sequence)
+            // A member that holds a QoS 1 entry delivers or counts it. It cannot take any other.
+            let isHeld = sessions[index].pointee.leases?.isLeased(entry.sequence) == true
+            if !isHeld || entry.qos != 1 { dropped += 1 }
         }
         for sequence in expired {
             if let at = queue.index(of: sequence) { removeEntry(index, at, output) }
         }
         queue.findNextExpiry()
-        // A member that holds an entry delivers or counts it.
-        let leases = sessions[index].pointee.leases
-        let dropped = expired.count { leases?.isLeased($0) != true }
         reportDropped(index, .messageExpired, dropped, output)
         loadPagedEntries(index, output)
     }

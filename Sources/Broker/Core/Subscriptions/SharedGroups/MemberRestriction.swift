@@ -1,4 +1,5 @@
 import Inbox
+import Policy
 
 /// What a member of a shared group has been denied, and what the group's inbox must still be told.
 ///
@@ -6,6 +7,9 @@ import Inbox
 /// has the whole state, and the credit timer repeats the refusals once. Both lists are bounded by
 /// `InboxLimits.groupLeasesPerMember`.
 struct MemberRestriction {
+    /// The member's filter as the rules see it. The credit timer clears this cache, because the
+    /// group may have been declared since.
+    var parsedFilter: ParsedTopic?
     private(set) var level = GroupMemberAccess.Level.full
     private var revision: UInt32 = 0
     /// The permissions that `level` was determined with. A change of rules replaces the object.

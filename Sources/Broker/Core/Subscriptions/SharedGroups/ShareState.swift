@@ -51,8 +51,6 @@ final class GroupMembership {
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
     var restriction = MemberRestriction()
-    /// A cache. The credit timer clears it, because the group may have been declared since.
-    var parsedFilter: ParsedTopic?
     /// The newest term in which a leader of the group's inbox has pushed to this member.
     private var leaderTerm: UInt64 = 0
     /// The newest term whose leader was told what the member holds.

@@ -185,7 +185,7 @@ extension Worker {
             record: flight.record.bytes, tenant: session.pointee.tenant, block: flight.record)
         if flight.sequence == 0 {
             returnToGroup(GroupReturn(flight))
-        } else if message.remainingSeconds(messageTime) == 0 {
+        } else if message.qos == .atLeastOnce, message.remainingSeconds(messageTime) == 0 {
             // The group does not count an entry that expires while it is leased.
             drop(.expired, message, session)
             groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
@@ -277,7 +277,7 @@ extension Worker {
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }
-                    membership.parsedFilter = nil
+                    membership.restriction.parsedFilter = nil
                     if membership.restriction.isOutdated(session.pointee.access) {
                         reviewAccess(membership, ifSubscribable: .full, session)
                     }

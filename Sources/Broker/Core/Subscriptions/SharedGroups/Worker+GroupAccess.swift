@@ -38,9 +38,9 @@ extension Worker {
 
     func parsedFilter(of membership: GroupMembership, _ session: SessionHandle) -> ParsedTopic {
         let parsed =
-            membership.parsedFilter
+            membership.restriction.parsedFilter
             ?? syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
-        membership.parsedFilter = parsed
+        membership.restriction.parsedFilter = parsed
         return parsed
     }
 
