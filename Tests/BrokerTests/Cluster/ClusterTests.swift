@@ -85,22 +85,24 @@ struct ClusterTests {
     func readLate() throws {
         let rig = Self.rig(3)
         let rigWorker = rig.rigWorkers[0]
-        let publisher = RigClient(rig, "publisher")
-        publisher.connect(to: 0)
-        #expect(rig.settle([publisher]) { publisher.isConnected && rigWorker.worker.isReady })
-        let link = try #require(publisher.link)
-        let slot = try #require(rigWorker.port[link.key]).slot
-        func publish() {
+        let publishers = ["early", "late"].map { RigClient(rig, $0) }
+        for publisher in publishers {
+            publisher.connect(to: 0)
+            #expect(rig.settle([publisher]) { publisher.isConnected && rigWorker.worker.isReady })
+        }
+        func publish(from publisher: RigClient) throws {
+            let link = try #require(publisher.link)
+            let slot = try #require(rigWorker.port[link.key]).slot
             var packet = ClientPackets.publish("a")
             _ = packet.withUnsafeMutableBytes { rigWorker.worker.receive(slot, $0) }
         }
         rigWorker.worker.beginTurn(now: rig.now, wallTime: rig.wallTime)
         let stale = rigWorker.worker.metrics.publishesStale
-        publish()
+        try publish(from: publishers[0])
         #expect(rigWorker.worker.metrics.publishesStale == stale)
         // Simulate a process stall after the turn has begun.
         rigWorker.worker.recordRead(at: rig.now + .seconds(60))
-        publish()
+        try publish(from: publishers[1])
         #expect(rigWorker.worker.metrics.publishesStale == stale + 1)
         _ = rigWorker.worker.endTurn()
     }

@@ -12,7 +12,7 @@ import Testing
 
 @Suite("A range that is out of reach or has a new leader")
 struct RangeOutageTests {
-    @Test("a dist range without a lease holds only its own topics, and keeps their order")
+    @Test("a dist range without a lease holds only the publishers to its topics, and in order")
     func missingLease() throws {
         let stage = try RigStage(workers: 3) { ($0.nodes, $0.rangesPerStore) = (3, 3) }
         let tenant = Array("default".utf8)
@@ -24,6 +24,7 @@ struct RangeOutageTests {
         }
         let (held, free) = (try #require(topics[true]?.first), try #require(topics[false]?.first))
         let (subscriber, publisher) = (stage.client("subscriber"), stage.client("publisher"))
+        let other = stage.client("other")
         _ = stage.subscribe(subscriber, held, free)
         // These put the topic's routes into the cache.
         for count in 1...3 {
@@ -32,14 +33,15 @@ struct RangeOutageTests {
         }
         stage.rig.isolated = [1]
         stage.pass([], for: .milliseconds(1_200))
-        for (topic, payload) in [(held, "1"), (free, "free"), (held, "2")] {
+        for (topic, payload) in [(held, "1"), (free, "2"), (held, "3")] {
             publisher.publish(topic, payload, qos: .atLeastOnce)
         }
+        other.publish(free, "free", qos: .atLeastOnce)
         stage.pass([subscriber], for: .milliseconds(200))
         #expect(subscriber.received.dropFirst(3).map(\.payload) == ["free"])
         stage.rig.isolated = []
         stage.settle([subscriber, publisher]) { publisher.sending.isEmpty }
-        #expect(subscriber.received.dropFirst(4).map(\.payload) == ["1", "2"])
+        #expect(subscriber.received.dropFirst(4).map(\.payload) == ["1", "2", "3"])
     }
 
     @Test("the time by which messages expire does not go back when an idle cluster fails over")

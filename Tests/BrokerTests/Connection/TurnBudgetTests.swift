@@ -68,12 +68,14 @@ struct TurnBudgetTests {
         #expect(most > 0 && most <= 3)
     }
 
-    @Test("a publisher to new topics is read only as fast as the routes are resolved")
+    @Test("publishers to new topics are read only as fast as the routes are resolved")
     func newTopics() throws {
         let rig = try SettingRig()
-        let publisher = rig.connect("publisher", .v311)
-        for number in 0..<12_000 { publisher.publish("t/\(number)", "") }
-        #expect(rig.publish(publisher, "last", "last") == "0x0")
+        let publishers = (0..<4).map { rig.connect("publisher-\($0)", .v311) }
+        for publisher in publishers {
+            for _ in 0..<6_000 { publisher.publish("t/\(rig.next())", "") }
+        }
+        for publisher in publishers { #expect(rig.publish(publisher, "last", "last") == "0x0") }
         #expect(rig.drops(.resourceExhausted) == 0)
         #expect(rig.rig.rigWorkers[0].worker.metrics.inputsYielded > 0)
     }
