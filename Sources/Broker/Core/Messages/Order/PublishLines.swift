@@ -21,6 +21,7 @@ final class PublishLine {
     }
 
     var first: WaitingPublish? { publishes.first ?? nil }
+    var isEmpty: Bool { publishes.isEmpty }
 }
 
 /// Keeps each publisher's messages in order across its topics. Once a publish has to wait, for a
@@ -50,6 +51,8 @@ struct PublishLines: ~Copyable {
     private var lines: [UInt64: PublishLine] = [:]
     /// The line of the last `append`, while it exists. It saves a burst the hashing.
     private var recent: PublishLine?
+    /// Its key, which can be compared without reference counting.
+    private var recentKey: UInt64?
     /// The retained messages of each tenant, by its index.
     private var tenantLoads: [Load] = []
     /// The newest retained message of each topic that is in a line. Never iterated.
@@ -72,25 +75,29 @@ struct PublishLines: ~Copyable {
 
     @inline(__always)
     func contains(_ publisher: UInt64, _ origin: PublishOrigin = .none) -> Bool {
-        !isEmpty && line(Self.key(publisher, origin)) != nil
+        !isEmpty && hasLine(Self.key(publisher, origin))
     }
 
     @inline(never)
-    private func line(_ key: UInt64) -> PublishLine? { recent?.key == key ? recent : lines[key] }
+    private func hasLine(_ key: UInt64) -> Bool { recentKey == key || lines.keys.contains(key) }
 
     mutating func append(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
         let key = Self.key(message.publisherHash, origin)
-        let line = line(key) ?? open(key, message.tenant)
-        recent = line
+        if recentKey != key {
+            recent = lines[key]
+            recentKey = key
+        }
+        let line = recent ?? open(key, message.tenant)
         let publish = WaitingPublish(&message, origin, in: line)
         line.publishes.append(publish)
-        count(publish, 1)
+        count(publish, in: line, 1)
         return publish
     }
 
     private mutating func open(_ key: UInt64, _ tenant: TenantSlot) -> PublishLine {
         let line = PublishLine(key, tenant)
         lines[key] = line
+        recent = line
         isEmpty = false
         while tenantLoads.count <= Int(tenant.index) { tenantLoads.append(Load()) }
         return line
@@ -128,21 +135,24 @@ struct PublishLines: ~Copyable {
         // A slice keeps the elements before its start alive.
         guard let publish = line.publishes[line.publishes.startIndex].take() else { return }
         line.publishes.removeFirst()
-        count(publish, -1)
+        count(publish, in: line, -1)
         if publish.isRetained { removeFromTopic(publish) }
         guard line.publishes.isEmpty else { return }
         lines[line.key] = nil
         isEmpty = lines.isEmpty
-        if recent === line { recent = nil }
+        if recentKey == line.key {
+            recent = nil
+            recentKey = nil
+        }
         invariant(!isEmpty || byteCount == 0, "no publish waits, but \(byteCount) bytes do")
     }
 
-    private mutating func count(_ publish: WaitingPublish, _ sign: Int) {
+    private mutating func count(_ publish: WaitingPublish, in line: PublishLine, _ sign: Int) {
         if publish.isRetained {
-            publish.line.retained.add(publish, sign)
-            tenantLoads[Int(publish.line.tenant.index)].add(publish, sign)
+            line.retained.add(publish, sign)
+            tenantLoads[Int(line.tenant.index)].add(publish, sign)
         } else {
-            publish.line.others.add(publish, sign)
+            line.others.add(publish, sign)
             byteCount += sign * publish.record.count
         }
     }

@@ -43,7 +43,7 @@ extension Worker {
     }
 
     private func advance(_ line: PublishLine) {
-        guard line.first != nil else { return }
+        guard !line.isEmpty else { return }
         // Receivers that are behind pause the connection as if it were being read.
         let reading = input.reading
         input.setReading(line.connection.flatMap { find($0)?.index })
@@ -52,7 +52,7 @@ extension Worker {
         if let paused = lines.takeResumable(of: line) {
             withSession(paused) { resumeInput($0, from: .openPublishes) }
         }
-        if line.first == nil { publishesRouted(of: line.key) }
+        if line.isEmpty { publishesRouted(of: line.key) }
     }
 
     /// Fans out the first publish of a line. Returns false if it still has to wait.
