@@ -110,7 +110,8 @@ class DueCallbackTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.statuses = {}
-        cls.callback = MockServer(lambda request: (cls.statuses.get(request.json["clientID"], 200), {"result": "allow"}))
+        cls.callback = MockServer(
+            lambda request: (cls.statuses.get(request.json["clientID"], 200), {"result": "allow"}))
         cls.addClassCleanup(cls.callback.close)
         return {"authorisation.http.url": cls.callback.url, "authorisation.http.cacheTime": "0s",
                 "tenantDefaults.ExtendedTopics": True}
