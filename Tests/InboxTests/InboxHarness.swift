@@ -21,7 +21,7 @@ final class InboxHarness {
     /// The messages sent and not yet taken, in order.
     var sent: [(kind: MessageKind, address: WorkerAddress, body: [UInt8])] = []
     /// Pending reads. They complete immediately unless `holdsReads` is set.
-    var reads: [(token: UInt64, keys: [[UInt8]])] = []
+    var reads: [MachineRead] = []
     var holdsReads = false
     /// The number of rows that the machine needed when it was rebuilt.
     private(set) var loadedRows = 0
@@ -97,7 +97,8 @@ final class InboxHarness {
 
     func respondToRead() {
         let read = reads.removeFirst()
-        machine.completeRead(read.token, values: read.keys.map { store[$0] }, output: output)
+        let values = MachineRead.collect(read.keys, bytesMax: read.bytesMax) { store[$0] }
+        machine.completeRead(read.token, values: values, output: output)
     }
 
     @discardableResult

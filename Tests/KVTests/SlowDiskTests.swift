@@ -10,7 +10,9 @@ private final class StalledLogPort: StateStorePort {
     var tickets: [UInt64] = []
     var installs = 0
     func write(_ checkpoint: Checkpoint) { checkpoints += 1 }
-    func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64) { tickets.append(ticket) }
+    func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64) {
+        tickets.append(ticket)
+    }
     func release(_ checkpoint: Checkpoint) {}
     func install(_ range: RangeID, replacing bounds: KeyBounds?) { installs += 1 }
     func compact(_ request: CompactionRequest) {}

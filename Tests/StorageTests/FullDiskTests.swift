@@ -91,7 +91,7 @@ private final class SmallNode: LogPort, StateStorePort {
 
     func release(_ checkpoint: Checkpoint) {}
     func compact(_ request: CompactionRequest) {}
-    func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64) {}
+    func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64) {}
     func install(_ range: RangeID, replacing bounds: KeyBounds?) {}
     func computeChecksum(_ request: ChecksumRequest, ticket: UInt64) {}
     func discardState(damagedIn range: RangeID) {}

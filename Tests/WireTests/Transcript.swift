@@ -74,7 +74,7 @@ final class Transcript {
     @discardableResult
     private func settle() -> [UInt8] {
         var last: [UInt8] = []
-        var reads: [(token: UInt64, keys: [[UInt8]])] = []
+        var reads: [MachineRead] = []
         while true {
             output.writes.forEach(
                 put: { key, value, _ in rows[key.array] = value.array },

@@ -277,7 +277,7 @@ package final class MachineOutput {
     package private(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
     package private(set) var responseBytes = ByteWriter(capacity: 1024)
     /// The reads requested in this call.
-    package private(set) var reads: [(token: UInt64, keys: [[UInt8]])] = []
+    package private(set) var reads: [MachineRead] = []
     /// The entries that searches may still visit in this turn, over all ranges of the host. A
     /// machine subtracts its visits, and responds with short pages once none are left.
     package var searchVisitsLeft = Int.max
@@ -297,8 +297,8 @@ package final class MachineOutput {
     }
 
     /// Requests stored values. They arrive in `completeRead` with the same token.
-    package func read(_ token: UInt64, keys: [[UInt8]]) {
-        reads.append((token, keys))
+    package func read(_ token: UInt64, keys: [[UInt8]], bytesMax: Int = .max) {
+        reads.append(MachineRead(token: token, keys: keys, bytesMax: bytesMax))
     }
 
     /// Empties everything but the outbox, keeping memory.

@@ -7,6 +7,7 @@ import signal
 import unittest
 
 import harness
+from mqtt_client import Message
 
 
 class DiskUseTests(harness.ClusterTest):
@@ -85,6 +86,26 @@ class DiskUseTests(harness.ClusterTest):
             self.assertLess(bytes_read, reads_max * size)
             queued = [value for key, value in node.metrics().items() if key.startswith("apus_range_queued_messages")]
             self.assertEqual(sum(queued), count)
+
+    def test_a_replay_of_large_messages_among_small_ones_reads_about_what_it_delivers(self) -> None:
+        if not os.path.exists("/proc/self/io"):
+            self.skipTest("needs the kernel's I/O accounting")
+        pictures = [os.urandom(512 << 10) for _ in range(30)]
+        with harness.Cluster() as cluster:
+            node = cluster.start(1, {})[0]
+            node.api("PUT", "/streams/s", {"topics": ["d/#"], "key": "topic[1]"})
+            with node.connect("fleet") as fleet:
+                for picture in pictures:
+                    fleet.publish_all([Message("d/sensor", "1", 0, False, {})] * 500)
+                    self.assertEqual(fleet.publish("d/camera", picture), 0)
+            node.restart()
+            io = pathlib.Path(f"/proc/{node.process.pid}/io")
+            before = int(io.read_text().split()[1])
+            self.assertEqual(len(node.api("GET", "/streams/s/messages?filter=d/camera&limit=1").json["items"]), 1)
+            self.assertLess(int(io.read_text().split()[1]) - before, 10 * len(pictures[0]))
+            with node.connect("viewer") as viewer:
+                viewer.subscribe("$replay/s/earliest/-/d/camera")
+                self.assertTrue([viewer.receive().payload for _ in pictures] == pictures)
 
     def test_start_skips_the_middle_of_a_long_queue(self) -> None:
         self.check_start(1040, 8 << 10, reads_max=700)

@@ -278,8 +278,8 @@ extension InboxMachine {
     }
 
     func read(
-        _ index: Int32, _ keys: [[UInt8]], byteCount: Int = 0, _ purpose: PendingRead.Purpose,
-        _ output: MachineOutput
+        _ index: Int32, _ keys: [[UInt8]], byteCount: Int = 0, bytesMax: Int = .max,
+        _ purpose: PendingRead.Purpose, _ output: MachineOutput
     ) -> UInt64 {
         guard let parts = sessions[index].pointee.parts else {
             invariantFailed("read requested for an inbox record that has no queue or outbox")
@@ -288,7 +288,7 @@ extension InboxMachine {
         lastReadToken += 1
         reads[lastReadToken] = PendingRead(parts: parts, purpose: purpose, byteCount: byteCount)
         readBytes += byteCount
-        output.read(lastReadToken, keys: keys)
+        output.read(lastReadToken, keys: keys, bytesMax: bytesMax)
         return lastReadToken
     }
 

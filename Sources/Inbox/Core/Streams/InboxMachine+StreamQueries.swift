@@ -72,8 +72,7 @@ extension InboxMachine {
         guard !keys.isEmpty else { return completeScan(scan, of: index, [], output) }
         _ = read(
             index, keys, byteCount: min(scan.query.bytesMax, keys.count * Self.expectedRowBytes),
-            .stream(scan),
-            output)
+            bytesMax: scan.isReadingSlots ? .max : scan.query.bytesMax, .stream(scan), output)
     }
 
     // MARK: Tails

@@ -147,12 +147,17 @@ final class StreamScan {
         span = (query.isBackward ? 0..<edge : edge..<UInt64.max).clamped(to: span)
     }
 
-    /// Writes the page, from the rows of `Step.readMessages`.
+    /// Writes the page, from the rows of `Step.readMessages`. Their read may have ended early,
+    /// because rows can be far larger than the mean of their segment.
     func writePage(_ rows: [[UInt8]], into writer: inout ByteWriter) {
         writer.append(status: .ok)
         let end = writer.count + query.bytesMax
         var next = query.isBackward ? span.upperBound : span.lowerBound
         var isLast = span.isEmpty && !isCutShort
+        if !rows.isEmpty, rows.count < chosen.count {
+            next = after(chosen[rows.count - 1])
+            isLast = false
+        }
         var count = 0
         for (offset, row) in zip(chosen, rows) {
             guard row.withUnsafeBytes({ write($0, at: offset, into: &writer) }) else { continue }

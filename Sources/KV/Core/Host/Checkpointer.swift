@@ -3,8 +3,7 @@ import Base
 /// A machine's read that is waiting for values from the state store.
 struct OpenRead {
     let range: RangeID
-    let token: UInt64
-    let keys: [[UInt8]]
+    let request: MachineRead
     /// The number of completed checkpoints when the read was sent to the store.
     let checkpoints: UInt64
     var values: [[UInt8]?]
@@ -121,10 +120,11 @@ struct Checkpointer: ~Copyable {
     /// Requests the missing values of a read from the store.
     mutating func beginRead(_ read: consuming OpenRead) {
         let store = read.range.store
-        let keys = read.missing.map { read.keys[$0] }
+        let keys = read.missing.map { read.request.keys[$0] }
+        let bytesMax = read.request.bytesMax
         lastReadTicket += 1
         openReads[lastReadTicket] = read
-        storePort?.read(store, keys, ticket: lastReadTicket)
+        storePort?.read(store, keys, bytesMax: bytesMax, ticket: lastReadTicket)
     }
 
     /// Removes and returns the read that the store has responded to, or nil if it was cancelled.

@@ -13,16 +13,15 @@ extension RangeHost {
         replica.reads = []
         for read in reads {
             var missing: [Int] = []
-            var values: [[UInt8]?] = []
-            values.reserveCapacity(read.keys.count)
-            for key in read.keys {
+            var position = -1
+            let values = MachineRead.collect(read.keys, bytesMax: read.bytesMax) { key in
+                position += 1
                 switch key.withRawSpan({ replica.engine.look($0) }) {
-                case .value(let value): values.append(value)
-                case .deleted: values.append(nil)
-                case .unknown:
-                    missing.append(values.count)
-                    values.append(nil)
+                case .value(let value): return value
+                case .deleted: break
+                case .unknown: missing.append(position)
                 }
+                return nil
             }
             guard !missing.isEmpty, checkpointer.hasStore else {
                 replica.machine.completeRead(read.token, values: values, output: output)
@@ -31,7 +30,7 @@ extension RangeHost {
             }
             checkpointer.beginRead(
                 OpenRead(
-                    range: replica.descriptor.id, token: read.token, keys: read.keys,
+                    range: replica.descriptor.id, request: read,
                     checkpoints: metrics.checkpoints, values: values, missing: missing))
         }
     }
@@ -40,27 +39,30 @@ extension RangeHost {
     package func completeRead(_ ticket: UInt64, _ values: [[UInt8]?]) {
         guard var read = checkpointer.finishRead(ticket), let replica = replicaByID[read.range]
         else { return }
-        invariant(values.count == read.missing.count, "wrong value count: \(values.count)")
+        if values.count != read.missing.count {
+            invariant(read.request.bytesMax != .max, "wrong value count: \(values.count)")
+            read.values.removeSubrange(read.missing[values.count]...)
+        }
         // The store's values may predate a checkpoint whose layer has been dropped since, so read
         // again.
         guard read.checkpoints == metrics.checkpoints else {
-            replica.reads.append((read.token, read.keys))
+            replica.reads.append(read.request)
             return activate(replica)
         }
         for (position, value) in zip(read.missing, values) { read.values[position] = value }
-        for position in read.keys.indices {
+        for position in read.values.indices {
             // Prefer a value that has changed since the read was sent.
-            switch read.keys[position].withRawSpan({ replica.engine.look($0) }) {
+            switch read.request.keys[position].withRawSpan({ replica.engine.look($0) }) {
             case .value(let value): read.values[position] = value
             case .deleted: read.values[position] = nil
             case .unknown: break
             }
         }
         if read.values.contains(where: { $0 == nil }), mayBeCopied(to: replica) {
-            replica.reads.append((read.token, read.keys))
+            replica.reads.append(read.request)
             return activate(replica)
         }
-        replica.machine.completeRead(read.token, values: read.values, output: output)
+        replica.machine.completeRead(read.request.token, values: read.values, output: output)
         processOutput(replica)
         // A split may have been waiting for this copy.
         if replica.hasWork { activate(replica) }

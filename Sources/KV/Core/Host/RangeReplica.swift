@@ -55,7 +55,7 @@ final class RangeReplica {
     /// Responses that are waiting to be released. At most `RangeLimits.heldResponsesMax`.
     var held: [HeldResponse] = []
     /// Reads that the machine has requested. They complete in a later turn.
-    var reads: [(token: UInt64, keys: [[UInt8]])] = []
+    var reads: [MachineRead] = []
 
     var queries = DeferredQueries()
     /// The replica's load, and what else the balancer knows about it.

@@ -5,8 +5,8 @@ import Base
 /// The worker's shell and the simulator's disk implement it. Calls return immediately. Results
 /// arrive in a later turn, in any order, through `RangeHost.completeRead` and `completeCheckpoint`.
 package protocol StateStorePort: AnyObject {
-    /// Reads the stored values of keys, ignoring the in-memory layers.
-    func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64)
+    /// Reads the stored values of keys, ignoring the in-memory layers. See `MachineRead`.
+    func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64)
     /// Writes a checkpoint atomically.
     func write(_ checkpoint: Checkpoint)
     /// Frees the layers of a written checkpoint. They are large, so this happens off the loop.

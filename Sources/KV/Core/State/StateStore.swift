@@ -48,6 +48,9 @@ package protocol StateIntake: StateWriter {
 /// lower, the disk has lost a checkpoint and the range is damaged. The store is used from several
 /// threads and is closed when its last reference is released.
 package protocol StateStore: StateView {
+    /// Like `get`, but ends with the value that reaches `bytesMax`.
+    func get(_ keys: [[UInt8]], bytesMax: Int) throws(StoreError) -> [[UInt8]?]
+
     /// Atomically applies all changes that `body` writes. They are durable on return.
     func ingest(_ body: (any StateWriter) -> Void) throws(StoreError)
 

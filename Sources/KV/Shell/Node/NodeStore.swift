@@ -219,8 +219,8 @@ package final class NodeStore: RangeSource, Sendable {
     // MARK: Requests from workers
 
     /// Queues a read. Returns false if the queue is full.
-    func read(_ keys: [[UInt8]], for worker: WorkerIndex, ticket: UInt64) -> Bool {
-        reader.get(keys) { [responses, repair] result in
+    func read(_ keys: [[UInt8]], bytesMax: Int, for worker: WorkerIndex, ticket: UInt64) -> Bool {
+        reader.get(keys, bytesMax: bytesMax) { [responses, repair] result in
             switch result {
             case .success(let values): responses.put(.values(values), worker: worker, token: ticket)
             // Reporting the value as absent would lose data.

@@ -25,6 +25,7 @@ package final class StateStoreClient: StateStorePort {
     /// A read that is waiting for room in the store's queue.
     private struct Waiting {
         var keys: [[UInt8]]
+        var bytesMax: Int
         var ticket: UInt64
     }
 
@@ -37,10 +38,10 @@ package final class StateStoreClient: StateStorePort {
         self.worker = worker
     }
 
-    package func read(_ range: StoreKind, _ keys: [[UInt8]], ticket: UInt64) {
+    package func read(_ range: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64) {
         let whole = keys.map { [range.rawValue] + $0 }
-        if !waiting.isEmpty || !store.read(whole, for: worker, ticket: ticket) {
-            waiting.append(Waiting(keys: whole, ticket: ticket))
+        if !waiting.isEmpty || !store.read(whole, bytesMax: bytesMax, for: worker, ticket: ticket) {
+            waiting.append(Waiting(keys: whole, bytesMax: bytesMax, ticket: ticket))
         }
     }
 
@@ -87,7 +88,8 @@ package final class StateStoreClient: StateStorePort {
     private func retry() {
         var done = 0
         for read in waiting {
-            guard store.read(read.keys, for: worker, ticket: read.ticket) else { break }
+            guard store.read(read.keys, bytesMax: read.bytesMax, for: worker, ticket: read.ticket)
+            else { break }
             done += 1
         }
         waiting.removeFirst(done)

@@ -79,7 +79,11 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     // MARK: Reading
 
     package func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?] {
-        try get(keys, reading)
+        try get(keys, bytesMax: .max)
+    }
+
+    package func get(_ keys: [[UInt8]], bytesMax: Int) throws(StoreError) -> [[UInt8]?] {
+        try get(keys, bytesMax, reading)
     }
 
     package func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows {
@@ -107,27 +111,21 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     }
 
     private func get(
-        _ keys: [[UInt8]], _ reading: OpaquePointer
+        _ keys: [[UInt8]], _ bytesMax: Int, _ reading: OpaquePointer
     ) throws(StoreError) -> [[UInt8]?] {
-        if Self.areSequential(keys) { return try walk(keys, reading) }
-        var values: [[UInt8]?] = []
-        values.reserveCapacity(keys.count)
-        for key in keys {
+        if Self.areSequential(keys) { return try walk(keys, bytesMax, reading) }
+        return try MachineRead.collect(keys, bytesMax: bytesMax) { key throws(StoreError) in
             let slice = try RocksProblem.check(path) { problem in
                 key.withUnsafeBytes {
                     rocksdb_get_pinned(database, reading, $0.characters, $0.count, problem)
                 }
             }
-            guard let slice else {
-                values.append(nil)
-                continue
-            }
+            guard let slice else { return nil }
+            defer { rocksdb_pinnableslice_destroy(slice) }
             var count = 0
             let bytes = rocksdb_pinnableslice_value(slice, &count)
-            values.append([UInt8](UnsafeRawBufferPointer(start: bytes, count: count)))
-            rocksdb_pinnableslice_destroy(slice)
+            return [UInt8](UnsafeRawBufferPointer(start: bytes, count: count))
         }
-        return values
     }
 
     /// Looking up a key costs about as much as this many steps of an iterator.
@@ -147,12 +145,12 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     /// Reads adjacent keys with one iterator pass, which takes a sixth of the time of separate
     /// lookups.
     private func walk(
-        _ keys: [[UInt8]], _ reading: OpaquePointer
+        _ keys: [[UInt8]], _ bytesMax: Int, _ reading: OpaquePointer
     ) throws(StoreError) -> [[UInt8]?] {
         let iterator: OpaquePointer = rocksdb_create_iterator(database, reading)
         defer { rocksdb_iter_destroy(iterator) }
         keys[0].withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
-        let values = keys.map { key in
+        let values = MachineRead.collect(keys, bytesMax: bytesMax) { key in
             key.withUnsafeBytes { key -> [UInt8]? in
                 while rocksdb_iter_valid(iterator) != 0 {
                     var count = 0
@@ -274,7 +272,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
 
         func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?] {
-            try store.get(keys, reading)
+            try store.get(keys, .max, reading)
         }
 
         func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows {

@@ -15,11 +15,11 @@ package final class StateReader: Sendable {
 
     /// False if too much waits: `onResponse` will not be called.
     package func get(
-        _ keys: [[UInt8]],
+        _ keys: [[UInt8]], bytesMax: Int = .max,
         _ onResponse: @escaping @Sendable (Result<[[UInt8]?], StoreError>) -> Void
     ) -> Bool {
         pool.submit { [store] in
-            onResponse(Result { () throws(StoreError) in try store.get(keys) })
+            onResponse(Result { () throws(StoreError) in try store.get(keys, bytesMax: bytesMax) })
         }
     }
 

@@ -10,9 +10,11 @@ package final class MemoryStateStore: StateStore {
 
     package init() { engine = Guarded(MemoryEngine()) }
 
-    package func get(_ keys: [[UInt8]]) -> [[UInt8]?] {
+    package func get(_ keys: [[UInt8]]) -> [[UInt8]?] { get(keys, bytesMax: .max) }
+
+    package func get(_ keys: [[UInt8]], bytesMax: Int) -> [[UInt8]?] {
         engine.withLock { engine in
-            keys.map { key in
+            MachineRead.collect(keys, bytesMax: bytesMax) { key in
                 if case .value(let value) = engine.look(key.span.bytes) { value } else { nil }
             }
         }

@@ -56,7 +56,7 @@ package final class SimulatedLogPort: LogPort {
 /// step, and its completion is reported in a later one.
 package final class SimulatedStateStorePort: StateStorePort {
     private enum Job {
-        case read([[UInt8]], ticket: UInt64)
+        case read([[UInt8]], bytesMax: Int, ticket: UInt64)
         case ingest(Checkpoint)
         case install(RangeID, KeyBounds?)
         case remove(RangeID, KeyBounds)
@@ -86,8 +86,8 @@ package final class SimulatedStateStorePort: StateStorePort {
         random = SeededRandom(seed: seed)
     }
 
-    package func read(_ range: StoreKind, _ keys: [[UInt8]], ticket: UInt64) {
-        add(.read(keys.map { [range.rawValue] + $0 }, ticket: ticket))
+    package func read(_ range: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64) {
+        add(.read(keys.map { [range.rawValue] + $0 }, bytesMax: bytesMax, ticket: ticket))
     }
 
     package func write(_ checkpoint: Checkpoint) {
@@ -147,7 +147,8 @@ package final class SimulatedStateStorePort: StateStorePort {
         jobs.removeAll { $0.step <= step }
         for (_, job) in due {
             switch job {
-            case .read(let keys, let ticket): host.completeRead(ticket, store.get(keys))
+            case .read(let keys, let bytesMax, let ticket):
+                host.completeRead(ticket, store.get(keys, bytesMax: bytesMax))
             case .ingest(let checkpoint):
                 store.ingest(checkpoint)
                 isIngesting = false
