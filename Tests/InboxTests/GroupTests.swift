@@ -339,7 +339,7 @@ struct GroupTests {
         credit("anna", token: 1, 1)
         #expect(leased().map(\.text) == ["1"])
         host.pass(seconds: 6)
-        #expect(host.takeDrops().map(\.reason) == [.messageExpired])
+        #expect(host.takeDrops().isEmpty, "the member counts it when its take fails")
         _ = insert("2", incarnation, qos: 2)
         #expect(leased().isEmpty, "the member has no credit left")
         #expect(take(1, "anna") == .noSession)

@@ -99,9 +99,8 @@ extension InboxMachine {
         for entry in queue.entries[queue.head...]
         where !entry.isRemoved && !entry.isReleased && isExpired(entry) {
             expired.append(entry.sequence)
-            // A member that holds a QoS 1 entry delivers or counts it. It cannot take any other.
-            let isHeld = sessions[index].pointee.leases?.isLeased(entry.sequence) == true
-            if !isHeld || entry.qos != 1 { dropped += 1 }
+            // A member that holds an entry delivers or counts it.
+            if sessions[index].pointee.leases?.isLeased(entry.sequence) != true { dropped += 1 }
         }
         for sequence in expired {
             if let at = queue.index(of: sequence) { removeEntry(index, at, output) }

@@ -181,13 +181,9 @@ extension Worker {
     /// Returns to its group a message that was still queued, and so unsent, when the session ended.
     func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
-        let message = Message(
-            record: flight.record.bytes, tenant: session.pointee.tenant, block: flight.record)
         if flight.sequence == 0 {
             returnToGroup(GroupReturn(flight))
-        } else if message.qos == .atLeastOnce, message.remainingSeconds(messageTime) == 0 {
-            // The group does not count an entry that expires while it is leased.
-            drop(.expired, message, session)
+        } else if countIfExpired(flight.record) {
             groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
         } else {
             groupAcknowledgements.add(flight.membership, flight.sequence, .released)

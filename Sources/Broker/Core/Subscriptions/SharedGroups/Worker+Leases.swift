@@ -139,6 +139,7 @@ extension Worker {
         }
         guard lease.isGranted == true else {
             membership.held.remove(lease.sequence)
+            countIfExpired(lease.record)
             return
         }
         // A persistent member gets QoS 2 through its own inbox, whatever the state of the
@@ -158,6 +159,18 @@ extension Worker {
             return
         }
         carryOut(lease, session)
+    }
+
+    /// Counts a leased message that will not be sent, if it has expired. Its group does not.
+    @discardableResult
+    func countIfExpired(_ record: SharedBlock) -> Bool {
+        var message = Message(record: record.bytes, tenant: TenantSlot(0), block: record)
+        guard message.remainingSeconds(messageTime) == 0,
+            let tenant = tenants.register(tenantOf: message)
+        else { return false }
+        message.tenant = tenant
+        dropBeforeReceivers(.expired, message, 1, because: DropReason.expired.cause)
+        return true
     }
 
     /// Delivers a leased message that now belongs to this member.
