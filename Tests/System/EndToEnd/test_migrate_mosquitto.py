@@ -98,7 +98,10 @@ class DataTests(MigrationTest):
         with self.connect("cloud", port=remote, clean=False) as cloud:
             cloud.subscribe("edge/#")
             harness.wait_until(lambda: cloud.publish("down/a", "first") == 0, "the bridge subscribes")
-        self.assertEqual(payloads(app, 1), [b"first"])
+            self.assertEqual(payloads(app, 1), [b"first"])
+            # This follows the bridge's PUBACK. Without that, the remote broker would send its message again.
+            app.publish("up/a", "acknowledged", qos=0)
+            self.assertEqual(cloud.receive().payload, b"acknowledged")
         remote.stop()
         for number in devices:
             with self.device(number) as device:
