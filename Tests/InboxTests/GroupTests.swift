@@ -359,6 +359,26 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["2"])
     }
 
+    @Test("in a group with keys, a former holder's late acknowledgement does not end a new lease")
+    func lateAcknowledgement() throws {
+        var declaration = GroupDeclaration(revision: 1)
+        declaration.strategy = .topic
+        host.apply(.declareGroup(group, declaration))
+        let incarnation = try #require(join("anna"))
+        for text in ["1", "2"] { _ = insert(text, incarnation) }
+        for token in [UInt64(1), 2] {
+            credit("anna", token: token, 1)
+            #expect(leased().map(\.text) == ["1"])
+        }
+        for token in [UInt64(1), 2] {
+            let item = AcknowledgeCommand.Item(
+                group: group.clientID, memberToken: token,
+                entries: [.init(sequence: 1, kind: .acknowledged)])
+            host.apply(.acknowledge(AcknowledgeCommand(tenant: group.tenant, items: [item])))
+            #expect(leased().map(\.text) == (token == 1 ? [] : ["2"]))
+        }
+    }
+
     @Test("a member at its byte limit gets no more messages until it acknowledges one")
     func heldBytes() throws {
         let incarnation = try #require(join("anna"))

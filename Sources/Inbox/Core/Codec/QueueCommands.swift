@@ -377,7 +377,7 @@ package struct AcknowledgeCommand: Equatable, Sendable {
     /// One session's acknowledgements.
     package struct Item: Equatable, Sendable {
         package var clientID: [UInt8]
-        /// `.none` for a group's inbox, which has no owner.
+        /// A group's inbox has no owner. For it, this is `.none` or holds `memberToken`.
         package var ownerEpoch: OwnerEpoch
         package var entries: [Entry]
         package init(clientID: [UInt8], ownerEpoch: OwnerEpoch, entries: [Entry]) {
@@ -385,6 +385,13 @@ package struct AcknowledgeCommand: Equatable, Sendable {
             self.ownerEpoch = ownerEpoch
             self.entries = entries
         }
+
+        package init(group: [UInt8], memberToken: UInt64?, entries: [Entry]) {
+            self.init(clientID: group, ownerEpoch: OwnerEpoch(memberToken ?? 0), entries: entries)
+        }
+
+        /// The connection token of the member that sends this, from `ClusterVersion.definitions`.
+        var memberToken: UInt64? { ownerEpoch == .none ? nil : ownerEpoch.rawValue }
     }
 
     package var tenant: [UInt8]

@@ -24,9 +24,7 @@ extension InboxMachine {
         guard isGroup || item.ownerEpoch.rawValue == session.pointee.ownerEpoch else {
             return .staleOwner
         }
-        // End the lease even if the entry has expired in the meantime, so that the member regains
-        // its credit.
-        if isGroup { for entry in item.entries { endLease(index, entry.sequence) } }
+        if isGroup { endLeases(item, index) }
         guard let queue = session.pointee.queue else { return .ok }
         queue.stalledSince = 0
         for entry in item.entries[removeOldest(item.entries, index, queue, output)...] {
@@ -45,6 +43,21 @@ extension InboxMachine {
         resumeDelivery(index, output)
         if !isGroup { trim(index) }
         return .ok
+    }
+
+    /// Ends a lease even if its entry is gone, so that the member regains its credit.
+    ///
+    /// The acknowledgement of a closed connection can arrive after its entry was leased again. The
+    /// key must then stay with the new holder, which is working on its copy.
+    private func endLeases(_ item: AcknowledgeCommand.Item, _ index: Int32) {
+        guard let leases = sessions[index].pointee.leases else { return }
+        let sender = sessions[index].pointee.hasKeys ? item.memberToken : nil
+        for entry in item.entries {
+            if let sender, let holder = leases.holder(of: entry.sequence), holder.token != sender {
+                continue
+            }
+            leases.forget(entry.sequence)
+        }
     }
 
     /// Does the work of `removeEntry` for the leading acknowledgements that finish the queue's

@@ -323,11 +323,12 @@ extension Worker {
         guard !entries.isEmpty else { return }
         membership.acknowledgements = []
         membership.finished = FinishedEntries()
+        let token = sendBuffer.versions.active >= .definitions ? membership.session.token : nil
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [
                 AcknowledgeCommand.Item(
-                    clientID: membership.group.clientID, ownerEpoch: .none, entries: entries)
+                    group: membership.group.clientID, memberToken: token, entries: entries)
             ])
         membership.openAcknowledgements += 1
         let isAccepted = propose(
