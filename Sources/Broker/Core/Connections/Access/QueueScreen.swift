@@ -16,7 +16,7 @@ struct QueueScreen {
         var safe: UInt8 = 0
     }
 
-    /// About 16 MiB. A reader that is no longer cached costs about as much as a login.
+    /// The cache is emptied at this size. The rules of each reader are then loaded again.
     private static let readersMax = 1 << 18
     private static let earlierFilesMax = 1_024
 

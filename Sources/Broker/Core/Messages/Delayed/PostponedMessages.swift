@@ -7,7 +7,8 @@ import KV
 /// Its publisher's later messages follow it there. All return in the order in which they were
 /// stored, and only the one that was first due may be published.
 ///
-/// Owned by one worker, and bounded by `messagesMax`.
+/// Owned by one worker. Beyond `messagesMax`, only the publishers that already wait add messages,
+/// and `DelayedShards.messagesMax` bounds those.
 package struct PostponedMessages {
     /// The messages of one publisher in one shard.
     private struct Line {
@@ -58,7 +59,7 @@ package struct PostponedMessages {
     private static var pauseMilliseconds: ClosedRange<UInt64> { 2_000...30_000 }
     /// A line that is overdue by this long was cancelled, or belongs to another leader now.
     private static var abandonedMilliseconds: UInt64 { 3_600_000 }
-    /// At most about 40 MiB. Beyond this, a shard waits for the authorizer as a whole.
+    /// For all tenants together. Beyond this, a shard waits for the authorizer as a whole.
     private static var messagesMax: Int { 65_536 }
 
     private var lines: [UInt64: Line] = [:]

@@ -14,7 +14,8 @@ final class WaitingPublish {
     enum State {
         /// It waits for its commit or its routes, or is being fanned out.
         case busy
-        /// It holds a reference to the plan, which was found at this `RouteResolver.changes`.
+        /// It holds a reference to its plan. The plan is current while `RouteResolver.changes`
+        /// equals `changes`.
         case routed(RoutePlan, changes: UInt64)
         /// It looks its routes up when it is first in line.
         case unrouted
