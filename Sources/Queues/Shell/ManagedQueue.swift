@@ -135,6 +135,21 @@ package struct ManagedQueue {
         return isDone
     }
 
+    /// Like `append`, but only the tenant's space can refuse a message. Another writer may restore
+    /// the queue's limits at any moment, and what they refuse is appended again.
+    package func appendBeyondLimits(_ messages: [SinkMessage], until deadline: Instant)
+        throws(QueueError) -> [Bool]
+    {
+        var isDone = messages.map { _ in false }
+        repeat {
+            let open = messages.indices.filter { !isDone[$0] }
+            let results = try append(open.map { messages[$0] }, creatingWith: .unbounded)
+            for (index, result) in zip(open, results) { isDone[index] = result }
+            guard isDone.contains(false), try summary().limits != .unbounded else { break }
+        } while EventLoop.clock < deadline
+        return isDone
+    }
+
     /// Returns the queue's incarnation.
     private func prepare(_ limits: QueueLimits?) throws(QueueError) -> UInt64 {
         let seen = try summary()

@@ -109,7 +109,7 @@ struct LetterReplay {
 
     private func moveToEnd(_ entries: [Entry], _ reader: QueueReader) throws(QueueError) {
         guard !entries.isEmpty else { return }
-        let isDone = try queue.append(entries.map(\.message), creatingWith: .unbounded)
+        let isDone = try queue.appendBeyondLimits(entries.map(\.message), until: deadline)
         reader.finish(zip(entries, isDone).filter(\.1).map(\.0.receipt))
         try reader.flush()
         if isDone.contains(false) {

@@ -80,10 +80,8 @@ extension SinkAdministration {
         let cause = partition.report.isFailing ? ": " + partition.report.lastError : ""
         let letter = try message(oldest, in: queue).asDeadLetter(
             reason: "an operator has skipped the message" + cause)
-        guard
-            try ManagedQueue(stored.record.deadLetterQueue, channel).append(
-                [letter], creatingWith: .unbounded) == [true]
-        else {
+        let letters = ManagedQueue(stored.record.deadLetterQueue, channel)
+        guard try letters.appendBeyondLimits([letter], until: deadline) == [true] else {
             throw QueueError(
                 .conflict,
                 "there is no room for a dead letter; raise limits.queuedBytes or the tenant's quota"
