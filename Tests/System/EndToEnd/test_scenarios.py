@@ -193,6 +193,8 @@ class ScenarioTests(harness.ClusterTest):
     def test_an_ordered_group_fails_unless_its_broker_keeps_each_key_at_one_member(self) -> None:
         text = fleet(f"{{stall: backend, percent: 50}}, {TRAFFIC}, duration: 2s", subscribe="$share/NAME/NAME/#",
                      backend="count: 3, ordered: true")
+        # A member that stalls with a birth message counts as busy, and would be sent no numbered one.
+        text = text.replace(", birth: {topic: NAME/birth, payload: online}", "")
         for strategy, status, words in [("topic", 0, "passed"), ("balanced", 1, "FAILED backend.violations")]:
             self.node.api("PUT", f"/groups/{strategy}-1", {"filter": f"{strategy}-1/#", "strategy": strategy})
             self.expect(self.launch_fleet(strategy, text, self.node.listeners["tcp"], 1), status, words)
