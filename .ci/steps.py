@@ -48,7 +48,7 @@ BACKGROUND = Lane("background", width=2, niceness=19)
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)
 
-FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED)\b|BROKEN|SURVIVED|^TIMEOUT ")
+FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED|AssertionError)\b|BROKEN|SURVIVED|^TIMEOUT ")
 SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
 EXCERPT_LINES = 20
 
