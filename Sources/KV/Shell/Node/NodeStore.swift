@@ -109,7 +109,7 @@ package final class NodeStore: RangeSource, Sendable {
             state, threadCount: 1, queueLimit: (5 + VerificationLimits.checksumsMax) * loops + 1)
         snapshots = SnapshotThread(state, repair)
         checksums = ChecksumThread(workers: workerCount)
-        compactions = CompactionThread(state, directory)
+        compactions = CompactionThread(state, directory, options.rocks)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
@@ -324,7 +324,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// are consumed quickly fill the log while barely changing the ranges, and an idle range pins
     /// old segments. Call it about once a second, from any thread.
     package func limitLog() {
-        compactions.retryPostponed()
+        compactions.review()
         let isOld = requests.add(1, 1) >= Self.fullSegmentCallsMax
         let hasFullSegment = log.status.segmentCount > 1
         if isOld || !hasFullSegment { requests.publish(1, 0) }

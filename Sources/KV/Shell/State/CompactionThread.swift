@@ -2,32 +2,40 @@ import Base
 
 /// Carries out `CompactionRequest`s, one at a time, beside checkpoints and reads.
 ///
+/// A compaction needs room for its output before it frees its input. While the disk is short of
+/// that room, RocksDB compacts in small steps, so that deleting frees space even at the reserve.
+///
 /// At most `requestsMax` wait. A request that is dropped is made up for at the next start.
 final class CompactionThread: @unchecked Sendable {
-    // Safe to share: only the thread uses `postponed`.
+    // Safe to share: only the thread uses `postponed` and `hasSmallSteps`.
     private static let requestsMax = 4_096
-    /// The most bytes of other ranges that a compaction is expected to rewrite, because they share
-    /// files with the requested rows.
-    private static let overlapBytesMax: UInt64 = 2 << 30
+    /// Ordinary compactions, two at a time, fit into this much free space.
+    private static let ampleBytes: UInt64 = 2 << 30
 
     private let state: RocksStateStore
     private let directory: DataDirectory
     private let thread = BlockingPool(threadCount: 1, queueLimit: requestsMax)
-    /// The requests for which the disk had no room, and their number for other threads.
+    private let options: RocksOptions
+    /// The requests for which the disk had no room.
     private var postponed: [CompactionRequest] = []
-    private let postponedCount = AtomicCells(count: 1)
+    private var hasSmallSteps = false
+    /// Not zero while `review` has work on a disk with ample room. Other threads read it.
+    private let needsReview = AtomicCells(count: 1)
 
-    init(_ state: RocksStateStore, _ directory: DataDirectory) {
+    init(_ state: RocksStateStore, _ directory: DataDirectory, _ options: RocksOptions) {
+        self.options = options
         self.state = state
         self.directory = directory
     }
 
     func submit(_ request: CompactionRequest) { _ = thread.submit { self.perform(request) } }
 
-    func retryPostponed() {
-        guard postponedCount.load(0) > 0 else { return }
-        postponedCount.publish(0, 0)
+    /// Call about once a second.
+    func review() {
+        guard needsReview.load(0) > 0 || free < Self.ampleBytes else { return }
+        needsReview.publish(0, 0)
         _ = thread.submit {
+            self.chooseSteps()
             for request in exchange(&self.postponed, with: []) { self.perform(request) }
         }
     }
@@ -38,19 +46,37 @@ final class CompactionThread: @unchecked Sendable {
         thread.stop()
     }
 
+    private var free: UInt64 { (try? directory.space())?.available ?? .max }
+
+    /// A compaction that fills the disk would make the next checkpoint fail.
+    private func hasRoom(for bytes: UInt64) -> Bool {
+        free > bytes + UInt64(LogLimits.segmentBytesMax)
+    }
+
+    private func chooseSteps() {
+        defer { if hasSmallSteps { needsReview.publish(0, 1) } }
+        let isShort = free < (hasSmallSteps ? 2 : 1) * Self.ampleBytes
+        guard isShort != hasSmallSteps else { return }
+        // Small steps begin with a compaction of all that is unmerged.
+        guard !isShort || hasRoom(for: state.unmergedBytes),
+            (try? state.setMerging(isShort ? options.withSmallCompactions : options)) != nil
+        else { return }
+        hasSmallSteps = isShort
+    }
+
     private func perform(_ request: CompactionRequest) {
         let size = UInt64(state.approximateSize(of: request.bounds))
         guard size >= request.diskBytesMin else { return }
-        // A compaction that fills the disk would make the next checkpoint fail.
+        chooseSteps()
         let others = max(state.metrics.fileBytes, size) - size
-        let needed = min(request.liveBytes, size) + min(others, Self.overlapBytesMax)
-        let free = (try? directory.space())?.available ?? .max
-        if free > needed + UInt64(LogLimits.segmentBytesMax) {
+        let step = (hasSmallSteps ? options.withSmallCompactions : options).compactionBytes
+        let largestStep = max(state.unmergedBytes, UInt64(step))
+        if hasRoom(for: min(min(request.liveBytes, size) + others, largestStep)) {
             state.compact(request.bounds)
         } else if postponed.count < Self.requestsMax {
             postponed.removeAll { $0.bounds == request.bounds }
             postponed.append(request)
-            postponedCount.publish(0, UInt64(postponed.count))
+            needsReview.publish(0, 1)
         }
     }
 }

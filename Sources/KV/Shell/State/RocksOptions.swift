@@ -19,6 +19,8 @@ package struct RocksOptions: Equatable, Sendable {
     package var levelBytes = 512 << 20
     /// The target size of the files that compaction produces.
     package var fileBytes = 32 << 20
+    /// The most input of one compaction below level 0. This is RocksDB's default of 25 files.
+    var compactionBytes = 800 << 20
     package var compression = Compression.lz4
 
     /// The block compression algorithm.
@@ -28,4 +30,15 @@ package struct RocksOptions: Equatable, Sendable {
     }
 
     package init() {}
+
+    /// The same with compactions that fit into the default disk reserve. They rewrite rows more
+    /// often.
+    var withSmallCompactions: RocksOptions {
+        var options = self
+        options.unmergedFiles = 1
+        options.levelBytes = 32 << 20
+        options.fileBytes = 8 << 20
+        options.compactionBytes = 64 << 20
+        return options
+    }
 }

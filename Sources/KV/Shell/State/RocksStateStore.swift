@@ -306,6 +306,42 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
+    /// Changes the sizes that decide when and how much RocksDB compacts.
+    func setMerging(_ limits: RocksOptions) throws(StoreError) {
+        let values = [
+            ("max_compaction_bytes", limits.compactionBytes),
+            ("target_file_size_base", limits.fileBytes),
+            ("max_bytes_for_level_base", limits.levelBytes),
+            ("level0_file_num_compaction_trigger", limits.unmergedFiles),
+        ]
+        for (name, value) in values {
+            try RocksProblem.check(path) { problem in
+                name.withCString { name in
+                    String(value).withCString {
+                        rocksdb_set_options(database, 1, [name], [$0], problem)
+                    }
+                }
+            }
+        }
+    }
+
+    /// The size of the checkpoints that have not been compacted, and of the level that they go to.
+    /// One compaction rewrites all of that, whereas it takes the later levels in steps.
+    var unmergedBytes: UInt64 {
+        let files: OpaquePointer = rocksdb_livefiles(database)
+        defer { rocksdb_livefiles_destroy(files) }
+        let levelZero = (0..<rocksdb_livefiles_count(files)).filter {
+            rocksdb_livefiles_level(files, $0) == 0
+        }
+        guard !levelZero.isEmpty else { return 0 }
+        var base: UInt64 = 0
+        _ = rocksdb_property_int(database, "rocksdb.base-level", &base)
+        return (0..<rocksdb_livefiles_count(files)).reduce(0) {
+            rocksdb_livefiles_level(files, $1) <= base
+                ? $0 + UInt64(rocksdb_livefiles_size(files, $1)) : $0
+        }
+    }
+
     func cancelCompactions() { rocksdb_cancel_all_background_work(database, 0) }
 
     private func take(_ file: String) throws(StoreError) {
