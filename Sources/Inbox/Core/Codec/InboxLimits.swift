@@ -157,6 +157,12 @@ package enum InboxLimits {
     /// without and with a connected subscriber.
     package static let residentEntriesOffline = 256
     package static let residentEntriesConnected = 65_536
+    /// An offline queue with more messages is parked: it keeps no index in memory. A shorter one
+    /// is delivered without the commit that loads an index.
+    package static let unparkedMessagesMax = 8
+    /// Loading an index reads the messages too, so a queue with a larger one is not parked. A
+    /// `PagedBlock` of such messages has no page break, which `PagedBlock.Builder` relies on.
+    static let parkedMessageBytesMax = 2_000
     /// A drop-oldest queue is never paged if its message limit is at most this value.
     package static let unpagedDropOldestMax: UInt32 = 65_535
     /// A page of paged entries is full at this many entries or message bytes.

@@ -128,6 +128,7 @@ extension InboxMachine {
 
     /// Removes all entries of a queue and returns the number of messages that it held.
     func removeQueue(_ index: Int32, _ output: MachineOutput) -> Int {
+        unpackQueue(index)
         let session = sessions[index]
         guard let queue = session.pointee.queue else { return 0 }
         let messages = Int(queue.messages)

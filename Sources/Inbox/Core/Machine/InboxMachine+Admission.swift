@@ -79,6 +79,7 @@ extension InboxMachine {
         if sessions[index].pointee.role.hasOwnLimits { return }
         sessions[index].pointee.limits = limits
         putMeta(index, output)
+        if limits.displacesMessages { unpark(index, output) }
     }
 
     /// Whether the publisher can be made to wait for this receiver.
@@ -258,6 +259,7 @@ extension InboxMachine {
             }
         }
         let index = find(query.session)
+        if index >= 0 { unpackQueue(index) }
         guard index >= 0, let queue = sessions[index].pointee.queue else { return }
         let session = sessions[index]
         progress.oldestSequence = queue.oldestSequence ?? .max

@@ -173,6 +173,7 @@ extension InboxMachine {
             append(insertion.head.record, to: log, of: index, term: position.term, output)
             return .stored
         }
+        unpackQueue(index)
         let terms = insertion.head.terms
         if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
@@ -219,7 +220,10 @@ extension InboxMachine {
             var entry = queue.entries.last
         else { return 0 }
         var room = ampleRoom(index, queue, terms)
-        room.messages = min(room.messages, count, residentMax(index) - queue.residentCount)
+        let most =
+            entry.expiresAt == 0 && mayPark(index)
+            ? min(InboxLimits.unparkedMessagesMax, residentMax(index)) : residentMax(index)
+        room.messages = min(room.messages, count, most - queue.residentCount)
         guard room.messages > 0, room.bytes > 0 else { return 0 }
         entry.sequence += 1
         beginEntry(index, entry, receiver.subscriptionIDs)
@@ -274,7 +278,10 @@ extension InboxMachine {
         let isCopied =
             record.count <= InboxLimits.copiedMessageBytesMax
             || record.count * insertion.head.receiverCount <= InboxLimits.copiedFanOutBytesMax
-        let isShared = insertion.isShared && (placement == .resident || !isCopied)
+        let mayPark =
+            mayPark(index) && insertion.head.terms != nil && insertion.expiresAt == 0
+            && record.count <= InboxLimits.parkedMessageBytesMax
+        let isShared = insertion.isShared && (placement == .resident && !mayPark || !isCopied)
         if isShared { retainBody(&insertion, for: index, output) }
         let entry = SessionQueue.Entry(
             sequence: session.pointee.nextSequence, expiresAt: insertion.expiresAt,
@@ -288,6 +295,7 @@ extension InboxMachine {
         if !isShared { value.append(record) }
         insert(output)
         append(entry, to: queue, of: index, placement, output)
+        if mayPark, park(index) { putCounters(index, output) }
         guard insertion.isLeader else { return }
         if placement == .resident {
             pushAtApply(index, entry, receiver.subscriptionIDs, record, output)

@@ -20,6 +20,7 @@ extension InboxMachine {
                 }
                 guard area == InboxKeys.sessionArea else { return }
                 let name = loading.readName(&fields)
+                if name != nil { packQueues() }
                 guard let kind = InboxKeys.RowKind(rawValue: fields.u8()), fields.isValid,
                     format == InboxLimits.formatVersion
                 else {
@@ -54,7 +55,12 @@ extension InboxMachine {
             sessions[index].pointee.subscriptionCount += 1
             subscriptionTotal += 1
             countSubscription(index, subscription.filter, 1)
-        case .entry: loadEntry(index, suffix.u64(), &row)
+        case .entry:
+            loadEntry(index, suffix.u64(), &row)
+            if loading.isParked, let paged = sessions[index].pointee.queue?.paged, !paged.isParked {
+                paged.isParked = true
+                packLater(index)
+            }
         case .inFlight: loadInFlight(index, suffix.u64(), &row)
         case .outbox: loadOutbox(index, suffix.u64(), &row)
         case .intent:
@@ -149,10 +155,12 @@ extension InboxMachine {
         if recentFrom != 0 { loading.recentFrom = recentFrom }
         let (first, end, dueAt) = (row.u64(), row.u64(), row.u64())
         if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
+        loading.isParked = row.remaining > 0 && row.flag()
     }
 
     /// Returns the queue of a record, creating it if needed.
     func queue(_ index: Int32) -> SessionQueue {
+        unpackQueue(index)
         if let queue = sessions[index].pointee.queue { return queue }
         let queue = SessionQueue(queueTotals, line(index))
         sessions[index].pointee.queue = queue
@@ -246,6 +254,7 @@ struct LoadPosition {
     /// Where the paged and the recent entries of its queue begin.
     fileprivate var pagedFrom = UInt64.max
     fileprivate var recentFrom = UInt64.max
+    fileprivate var isParked = false
     /// The prefix of the record's keys.
     private var prefix: [UInt8] = []
     /// The summaries of paged entries that have not been reached yet, in ascending order.

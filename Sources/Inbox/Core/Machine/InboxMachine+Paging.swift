@@ -17,8 +17,7 @@ extension InboxMachine {
         let session = sessions[index]
         let limits = session.pointee.limits
         let messagesMax = limits.messagesMax == 0 ? .max : limits.messagesMax
-        let dropsOldest = limits.policy == .dropOldest || limits.dropsOldestQoS0
-        if dropsOldest, messagesMax <= InboxLimits.unpagedDropOldestMax { return .max }
+        if limits.displacesMessages, messagesMax <= InboxLimits.unpagedDropOldestMax { return .max }
         let most =
             session.pointee.hasConnectedSubscriber
             ? InboxLimits.residentEntriesConnected : InboxLimits.residentEntriesOffline
@@ -63,11 +62,16 @@ extension InboxMachine {
             queue.appendRecent(entry)
             if queue.paged?.recent.count == 1 { putCounters(index, output) }
         }
+        if placement != .resident, placement == .recent || !entry.mayBeParked {
+            unpark(index, output)
+        }
     }
 
     /// Pages out the newest entries of a session that has gone offline. The caller stores the
     /// counters.
     func pageOut(_ index: Int32) {
+        guard !park(index) else { return }
+        if sessions[index].pointee.queue?.paged?.isParked == true { packLater(index) }
         let session = sessions[index]
         // Page out only under `backpressure`. A stored policy from format 1 means that a log of
         // that format may be replaying.
@@ -119,7 +123,8 @@ extension InboxMachine {
         }
         // While no subscriber is connected, entries are removed only by expiry and by the drop
         // policy.
-        guard queue.residentCount < min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
+        guard queue.paged?.isParked != true || session.pointee.limits.displacesMessages,
+            queue.residentCount < min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
         else { return 0 }
         return max(excess(index, queue), 1)
     }
@@ -151,6 +156,7 @@ extension InboxMachine {
 
     func pageIn(_ command: PageInCommand, _ output: MachineOutput) {
         let index = find(command.session)
+        if index >= 0 { unpackQueue(index) }
         guard index >= 0, sessions[index].pointee.incarnation == command.incarnation,
             let queue = sessions[index].pointee.queue, let paged = queue.paged
         else { return output.result.append(status: .noSession) }
@@ -166,6 +172,8 @@ extension InboxMachine {
                         byteCount: row.byteCount, flags: row.flags, member: row.member))
                 deleteBlock(startingAt: sequence, of: index, output)
             }
+            paged.isParked = false
+            park(index)
             putCounters(index, output)
             dropExcess(index, queue, output)
             schedule(index)

@@ -20,11 +20,8 @@ extension InboxMachine {
         summary.offlineSince = WallTime(milliseconds: session.pointee.offlineSince ?? 0)
         summary.subscriptionCount = session.pointee.subscriptionCount
         summary.limits = session.pointee.limits
-        if let queue = session.pointee.queue {
-            summary.queuedMessages = queue.messages
-            summary.queuedBytes = queue.bytes
-            summary.pubrelsOwed = queue.releasedCount
-        }
+        (summary.queuedMessages, summary.queuedBytes) = backlog(index)
+        summary.pubrelsOwed = session.pointee.queue?.releasedCount ?? 0
         if let extras = session.pointee.extras {
             summary.hasWill = extras.will != nil
             summary.willDueAt = WallTime(milliseconds: extras.will?.dueAt ?? 0)

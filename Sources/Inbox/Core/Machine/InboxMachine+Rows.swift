@@ -84,6 +84,7 @@ extension InboxMachine {
     /// Writes the counters, which cannot be derived from the other rows once the rows with the
     /// highest numbers are deleted, and the summaries of the blocks that have been paged out.
     func putCounters(_ index: Int32, _ output: MachineOutput) {
+        unpackQueue(index)
         let session = sessions[index]
         beginKey(index, .counters)
         beginValue()
@@ -100,6 +101,7 @@ extension InboxMachine {
             value.append(bigEndian: discarded?.sequences.lowerBound ?? 0)
             value.append(bigEndian: discarded?.sequences.upperBound ?? 0)
             value.append(bigEndian: discarded?.dueAt ?? 0)
+            if paged?.isParked == true { value.append(UInt8(1)) }
         }
         put(output)
         for block in paged?.takeNewBlocks() ?? [] where version >= .isolation {
@@ -248,6 +250,7 @@ extension InboxMachine {
 
     /// Sets or clears the replicated connection of a record.
     func setAttached(_ index: Int32, _ connection: SessionConnection?) {
+        unpackQueue(index)
         let session = sessions[index]
         if session.pointee.connection >= 0 {
             connections.remove(session.pointee.connection)

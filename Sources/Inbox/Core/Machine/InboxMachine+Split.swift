@@ -50,7 +50,7 @@ extension InboxMachine {
         while let bucket = sessions.firstOccupiedBucket(from: next) {
             var weight = 0
             sessions.forEach(inBucket: bucket) {
-                weight += 1 + Int(sessions[$0].pointee.queue?.messages ?? 0)
+                weight += 1 + Int(backlog($0).messages)
                 weight +=
                     Int(sessions[$0].pointee.extras?.stream?.bytes ?? 0)
                     / Self.streamBytesPerMessage
@@ -183,6 +183,11 @@ extension InboxMachine {
         if hasWork { right.addWork(there) }
         right.schedule(there)
         if right.leaderTerm == nil { right.dropVolatileState(of: there) }
+        defer {
+            if queue?.paged?.isParked == true { right.packLater(there) }
+            right.packQueues()
+            packQueues()
+        }
         return 1 + Int(count / 4) + Int(queue?.messages ?? 0) / InboxLimits.entriesPerSplitStep
     }
 

@@ -52,6 +52,7 @@ package final class InboxMachine: RangeMachine {
     var sessions: SessionTable
     var connections = Slab<SessionConnection>()
     var bodies = BodyTable()
+    var packed = PackedQueues()
     var streams = RangeStreams()
     var delayedBytes = 0
     /// The range time: the latest timestamp seen so far.
@@ -119,6 +120,7 @@ package final class InboxMachine: RangeMachine {
 
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {
         advance(to: position)
+        defer { packQueues() }
         command.withUnsafeBytes { raw in
             var fields = FieldReader(raw)
             guard fields.u8() == InboxLimits.formatVersion,
@@ -177,6 +179,7 @@ package final class InboxMachine: RangeMachine {
         if position.isLeader { retryWork(output) }
         if position.isLeader, let bucket = restartsReadsAt { restartReads(from: bucket, output) }
         owners.removeLost(&tenants)
+        packQueues()
     }
 
     package var nextDue: WallTime {
@@ -187,6 +190,7 @@ package final class InboxMachine: RangeMachine {
 
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
         bodies.finishLoading()
+        defer { packQueues() }
         query.withUnsafeBytes { raw in
             switch InboxQuery.decode(raw) {
             case .claim(let claim): self.claim(claim, ticket, output)

@@ -36,7 +36,7 @@ extension InboxMachine {
 
     /// The bytes of the records' cells, table slots and timers, excluding the records' own
     /// allocations. Does not iterate over the records.
-    package var recordBytes: Int { sessions.byteCount + connections.byteCount }
+    package var recordBytes: Int { sessions.byteCount + connections.byteCount + packed.byteCount }
 
     /// Iterates over all records, so do not call this in every turn.
     package var metrics: InboxMetrics {
@@ -70,6 +70,8 @@ extension InboxMachine {
     package func describe(_ session: SessionName) -> String? {
         let index = find(session)
         guard index >= 0 else { return nil }
+        unpackQueue(index)
+        defer { packQueues() }
         var lines = ["\(summary(index))"]
         sessions[index].pointee.bytes.forEachSubscription {
             lines.append("\($0)")

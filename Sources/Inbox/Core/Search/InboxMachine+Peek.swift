@@ -49,6 +49,7 @@ extension InboxMachine {
         guard hasRoomForRead else { return output.respond(ticket) { $0.append(status: .crowded) } }
         var page = EntryPage()
         var peek = query
+        unpackQueue(index)
         if let queue = sessions[index].pointee.queue {
             let limit = max(1, min(limit, InboxLimits.listPageMax))
             select(queue, of: index, from: first, limit: limit, &page, &peek)

@@ -37,25 +37,56 @@ extension PagedBlock {
         pageBreaks = [UInt8](row.slice(row.remaining))
     }
 
+    /// Consecutive entries of a parked queue, whose single sizes are no longer known.
+    struct Sum {
+        var bytes: UInt32 = 0
+        var count: UInt8 = 0
+        var qos0Messages: UInt8 = 0
+        var sharedCount: UInt8 = 0
+
+        fileprivate mutating func add(_ entry: Builder.Entry) {
+            bytes += entry.byteCount
+            count += 1
+            if entry.isQoS0 { qos0Messages += 1 }
+            if entry.isShared { sharedCount += 1 }
+        }
+
+        fileprivate mutating func remove(_ entry: SessionQueue.Entry) {
+            bytes -= entry.byteCount
+            count -= 1
+            if entry.qos == 0 { qos0Messages -= 1 }
+            if entry.body >= 0 { sharedCount -= 1 }
+        }
+    }
+
     /// Collects consecutive paged entries until they complete a block.
     struct Builder {
+        fileprivate typealias Entry = (byteCount: UInt32, isQoS0: Bool, isShared: Bool)
+
         /// Part of the storage format, because replicas compare their rows.
         private static var pageBytes: Int { 512 << 10 }
 
         /// The collected entries since the last block boundary, oldest first.
-        private var entries: ArraySlice<(byteCount: UInt32, isQoS0: Bool, isShared: Bool)> = []
+        private var oldest: Sum
+        private var entries: ArraySlice<Entry> = []
 
-        var count: Int { entries.count }
+        init(after oldest: Sum = Sum()) { self.oldest = oldest }
+
+        var count: Int { Int(oldest.count) + entries.count }
+        var memoryBytes: Int { entries.capacity * MemoryLayout<Entry>.stride }
+        var sum: Sum { entries.reduce(into: oldest) { $0.add($1) } }
 
         /// Returns the block that the entry completes, if it gets a row.
         mutating func append(_ entry: SessionQueue.Entry) -> PagedBlock? {
             entries.append((entry.byteCount, entry.qos == 0, entry.body >= 0))
             guard PagedBlock.starts(at: entry.sequence + 1) else { return nil }
-            defer { entries = [] }
-            guard count == PagedBlock.entryCount else { return nil }
+            defer { self = Builder() }
+            guard count == PagedBlock.entryCount, oldest.sharedCount == 0 else { return nil }
             var block = PagedBlock(first: entry.sequence + 1 - PagedBlock.entryCount)
-            var filled = 0
-            for (position, one) in entries.enumerated() {
+            block.qos0Messages = UInt16(oldest.qos0Messages)
+            block.bytes = UInt64(oldest.bytes)
+            var filled = Int(oldest.bytes)
+            for (position, one) in zip(Int(oldest.count)..., entries) {
                 if one.isShared { return nil }
                 if one.isQoS0 { block.qos0Messages += 1 }
                 block.bytes += UInt64(one.byteCount)
@@ -68,8 +99,13 @@ extension PagedBlock {
         }
 
         /// Adds earlier entries of the same block.
-        mutating func prepend(_ earlier: Builder) { entries = earlier.entries + entries }
+        mutating func prepend(_ earlier: Builder) {
+            guard oldest.count > 0 else { return entries = earlier.entries + entries }
+            for entry in earlier.entries { oldest.add(entry) }
+        }
 
-        mutating func removeFirst() { entries.removeFirst() }
+        mutating func removeFirst(_ entry: SessionQueue.Entry) {
+            if oldest.count > 0 { oldest.remove(entry) } else { entries.removeFirst() }
+        }
     }
 }

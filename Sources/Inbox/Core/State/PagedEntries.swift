@@ -28,6 +28,8 @@ final class PagedEntries {
     /// Paged entries that refer to a shared body, in sequence order.
     private(set) var sharedBodies: ArraySlice<(sequence: UInt64, body: Int32)> = []
     var loading = Loading.idle
+    /// The leader loads no entry until the client returns. See `InboxMachine+Parking`.
+    var isParked = false
 
     /// The exclusive end sequence of each full page. Pages only bound the size of reads, so
     /// replicas may have different page boundaries.
@@ -41,6 +43,34 @@ final class PagedEntries {
     init(first: UInt64) {
         self.first = first
         end = first
+    }
+
+    /// Restores the entries of a parked queue.
+    init(parked sequences: Range<UInt64>, lastBlock sum: PagedBlock.Sum) {
+        first = sequences.lowerBound
+        end = sequences.upperBound
+        isParked = true
+        lastBlock = PagedBlock.Builder(after: sum)
+        var pageEnd = first + PagedBlock.entryCount
+        while pageEnd <= end {
+            pageEnds.append(pageEnd)
+            pageEnd += PagedBlock.entryCount
+        }
+    }
+
+    /// All that `init(parked:lastBlock:)` needs besides the sequences, or nil if that is not enough.
+    var parkedSum: PagedBlock.Sum? {
+        isParked && loading == .idle && recent.isEmpty && sharedBodies.isEmpty && newBlocks.isEmpty
+            ? lastBlock.sum : nil
+    }
+
+    /// The object without its lists.
+    private static var objectBytes: Int { 192 }
+
+    var memoryBytes: Int {
+        Self.objectBytes + lastBlock.memoryBytes + recent.capacity
+            * MemoryLayout<SessionQueue.Entry>.stride
+            + sharedBodies.capacity * MemoryLayout<(UInt64, Int32)>.stride
     }
 
     /// The number of paged entries, excluding the recent ones.
@@ -99,12 +129,12 @@ final class PagedEntries {
         first = oldest.sequence
     }
 
-    /// Removes the oldest paged entry. Returns the index of its shared body, or -1.
-    func removeFirst() -> Int32 {
-        defer { first += 1 }
-        if lastBlock.count == count { lastBlock.removeFirst() }
+    /// Removes the oldest paged entry, whose row is `entry`, and gives that its shared body.
+    func removeFirst(_ entry: inout SessionQueue.Entry) {
+        entry.body = sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
+        if lastBlock.count == count { lastBlock.removeFirst(entry) }
         if pageEnds.first == first + 1 { pageEnds.removeFirst() }
-        return sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
+        first += 1
     }
 
     /// Returns the next entries to read and the number of pages that they span. Whole pages are

@@ -44,6 +44,8 @@ final class SessionQueue {
         var isReleased: Bool { flags & Self.released != 0 }
         var hasIDs: Bool { flags & Self.hasIDs != 0 }
         var isRemoved: Bool { flags & Self.gone != 0 }
+        /// Only an entry in memory can expire.
+        var mayBeParked: Bool { expiresAt == 0 && byteCount <= InboxLimits.parkedMessageBytesMax }
     }
 
     private(set) var entries: [Entry] = []
@@ -85,7 +87,35 @@ final class SessionQueue {
         self.line = line
     }
 
+    /// Takes over the messages of a packed queue, which the totals and the line still count.
+    init(_ packed: PackedQueue, end: UInt64, _ totals: QueueTotals, _ line: UsageLedger.Line) {
+        self.totals = totals
+        self.line = line
+        messages = UInt32(packed.messages)
+        qos0Messages = UInt32(packed.qos0Messages)
+        bytes = UInt64(packed.bytes)
+        storedBytes = Int(packed.bytes)
+        wasNearlyFull = packed.wasNearlyFull
+        paged = PagedEntries(parked: end - UInt64(messages)..<end, lastBlock: packed.lastBlock)
+    }
+
     deinit { leaveTotals() }
+
+    /// Moves all messages into the result, and leaves the queue empty. Returns nil if the queue has
+    /// more state than that can hold. The range's largest queue stays, because splits depend on it.
+    func pack() -> PackedQueue? {
+        guard residentCount == 0, messages <= PackedQueue.messagesMax,
+            totals.largest.queue != ObjectIdentifier(self), let sum = paged?.parkedSum
+        else { return nil }
+        let packed = PackedQueue(
+            bytes: UInt32(bytes), messages: UInt16(messages), qos0Messages: UInt16(qos0Messages),
+            lastBlock: sum, wasNearlyFull: wasNearlyFull)
+        messages = 0
+        bytes = 0
+        storedBytes = 0
+        paged = nil
+        return packed
+    }
 
     private func leaveTotals() {
         totals.messages -= UInt64(messages)
@@ -187,7 +217,7 @@ final class SessionQueue {
     func pageIn(_ entry: Entry) {
         guard let paged else { return }
         var entry = entry
-        entry.body = paged.removeFirst()
+        paged.removeFirst(&entry)
         makeResident(entry)
         guard paged.count == 0 else { return }
         for recent in paged.recent { makeResident(recent) }

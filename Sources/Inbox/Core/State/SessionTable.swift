@@ -48,7 +48,7 @@ struct Session: ~Copyable {
     /// The record's position in the timer queue, or -1.
     var timerPosition: Int32 = -1
     /// The index in the table of connections while the replicated state has a connection attached,
-    /// otherwise -1.
+    /// otherwise negative. `PackedQueues` uses the values below -1.
     var connection: Int32 = -1
     var nextInBucket: Int32 = -1
     var previousInBucket: Int32 = -1

@@ -36,6 +36,7 @@ extension InboxMachine {
 
     /// At least half of the queue is left to the session's other subscriptions.
     private func hasRoomForFeed(_ index: Int32) -> Bool {
+        unpackQueue(index)
         guard let queue = sessions[index].pointee.queue, queue.messages > 0 else { return true }
         guard queue.isBelowHalf(sessions[index].pointee.limits) else { return false }
         // A sink bounds its own queue, and reads further ahead to get past refused messages.

@@ -1,0 +1,97 @@
+import Base
+import KV
+
+/// Keeps no index in memory for the queue of an offline client.
+///
+/// ```
+///   indexed ──more than a few messages──> parked: all paged ──end of the call──> `PackedQueue`
+///      ^────── the client returns, or a message needs the index ──────┘
+/// ```
+/// Parking is replicated, and exists from `ClusterVersion.definitions` on. Code that needs the
+/// `SessionQueue` of an offline session calls `unpackQueue` first.
+extension InboxMachine {
+    @inline(__always)
+    func mayPark(_ index: Int32) -> Bool {
+        sessions[index].pointee.connection < 0 && version >= .definitions && needsNoIndex(index)
+    }
+
+    private func needsNoIndex(_ index: Int32) -> Bool {
+        let session = sessions[index]
+        return session.pointee.kind == .stored && session.pointee.role.isClient
+            && !session.pointee.limits.displacesMessages
+    }
+
+    /// Parks a queue if nothing needs its index. If it returns true, the caller stores the counters.
+    @discardableResult
+    func park(_ index: Int32) -> Bool {
+        let session = sessions[index]
+        guard let queue = session.pointee.queue, queue.paged == nil,
+            queue.messages > InboxLimits.unparkedMessagesMax, mayPark(index),
+            queue.entries[queue.head...].allSatisfy({ $0.isRemoved || $0.mayBeParked })
+        else { return false }
+        queue.pageOut(
+            keeping: 0, sentThrough: session.pointee.sentThrough, end: session.pointee.nextSequence)
+        queue.paged?.isParked = true
+        packLater(index)
+        return queue.paged != nil
+    }
+
+    func unpark(_ index: Int32, _ output: MachineOutput) {
+        guard let paged = sessions[index].pointee.queue?.paged, paged.isParked else { return }
+        paged.isParked = false
+        putCounters(index, output)
+        loadPagedEntries(index, output)
+    }
+
+    // MARK: Packing
+
+    @inline(__always)
+    func unpackQueue(_ index: Int32) {
+        if sessions[index].pointee.connection < -1 { restoreQueue(index) }
+    }
+
+    @inline(never)
+    private func restoreQueue(_ index: Int32) {
+        let session = sessions[index]
+        session.pointee.queue = SessionQueue(
+            packed.take(of: session), end: session.pointee.nextSequence, queueTotals, line(index))
+        packLater(index)
+    }
+
+    func packLater(_ index: Int32) {
+        guard let parts = sessions[index].pointee.parts else { return }
+        parts.session = index
+        packed.addCandidate(parts)
+    }
+
+    /// Call when no `SessionQueue` is in use.
+    @inline(__always)
+    func packQueues() {
+        if packed.hasCandidates { packCandidates() }
+    }
+
+    @inline(never)
+    private func packCandidates() {
+        while let parts = packed.nextCandidate() {
+            guard parts.session >= 0 else { continue }
+            let session = sessions[parts.session]
+            guard session.pointee.connection == -1, let queue = parts.queue?.pack() else {
+                continue
+            }
+            parts.queue?.releaseUsage()
+            session.pointee.queue = nil
+            packed.put(queue, of: session)
+        }
+    }
+
+    /// The size of a queue, whether or not it is packed.
+    func backlog(_ index: Int32) -> (messages: UInt32, bytes: UInt64) {
+        if let queue = sessions[index].pointee.queue { return (queue.messages, queue.bytes) }
+        return packed[sessions[index]].map { (UInt32($0.messages), UInt64($0.bytes)) } ?? (0, 0)
+    }
+}
+
+extension QueueLimits {
+    /// Whether a new message can remove an older one, even while that is being sent.
+    package var displacesMessages: Bool { policy == .dropOldest || dropsOldestQoS0 }
+}
