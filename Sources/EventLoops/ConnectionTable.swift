@@ -108,12 +108,15 @@ struct ConnectionFlags: OptionSet, Sendable {
     /// io_uring: the receive is being cancelled.
     static let receiveCancelled = ConnectionFlags(rawValue: 1 << 18)
 
-    /// The socket's errno after a failure, otherwise 0. Stored in the highest eight bits. After a
+    /// New output goes behind an `OutputGap`.
+    static let hasGap = ConnectionFlags(rawValue: 1 << 24)
+
+    /// The socket's errno after a failure, otherwise 0. Stored in the highest seven bits. After a
     /// failure, output is dropped, and the connection closes once the peer's remaining input has
     /// been delivered.
     var failure: Int32 {
-        get { Int32(rawValue >> 24) }
-        set { rawValue = rawValue & 0xFF_FFFF | UInt32(UInt8(clamping: newValue)) << 24 }
+        get { Int32(rawValue >> 25) }
+        set { rawValue = rawValue & 0x1FF_FFFF | UInt32(clamping: Int8(clamping: newValue)) << 25 }
     }
 }
 

@@ -52,7 +52,9 @@ extension EventLoop {
 
     /// The number of bytes queued on a connection that the kernel has not accepted yet.
     package func outputCount(_ connection: ConnectionID) -> Int {
-        table.find(connection)?.pointee.outputCount ?? 0
+        guard let record = table.find(connection) else { return 0 }
+        guard record.pointee.flags.contains(.hasGap) else { return record.pointee.outputCount }
+        return record.pointee.outputCount + behindGap(record).pointee.outputCount
     }
 
     /// The memory that a connection's output holds, apart from shared blocks. Nil unless the output
@@ -62,7 +64,7 @@ extension EventLoop {
             !record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight])
                 || record.pointee.outputCount > options.outputLow
         else { return nil }
-        var bytes = 0
+        var bytes = outputCount(connection) - record.pointee.outputCount
         var next = record.pointee.outputHead
         while next >= 0 {
             let segment = segments[pointer: next].pointee
@@ -100,7 +102,8 @@ extension EventLoop {
     package func claimOutput(
         _ connection: ConnectionID, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer {
-        guard let record = findOpen(connection) else { return scratchRoom(count) }
+        guard let found = findOpen(connection) else { return scratchRoom(count) }
+        let record = writable(found)
         invariant(!record.pointee.flags.contains(.claimed), "output is claimed twice")
         record.pointee.flags.insert(.claimed)
         let tail = record.pointee.outputTail
@@ -113,8 +116,9 @@ extension EventLoop {
     /// Commits the first `count` claimed bytes as output and releases the rest. On a closing
     /// connection, a commit still takes effect until `closed` has returned.
     package func commitOutput(_ connection: ConnectionID, _ count: Int) {
-        guard let record = table.find(connection), record.pointee.flags.contains(.claimed)
-        else { return }
+        guard let found = table.find(connection) else { return }
+        let record = writable(found)
+        guard record.pointee.flags.contains(.claimed) else { return }
         record.pointee.flags.remove(.claimed)
         let segment = segments[pointer: record.pointee.outputTail]
         invariant(count >= 0 && count <= segment.pointee.room, "more committed than claimed")
@@ -149,7 +153,8 @@ extension EventLoop {
         if range.count <= Self.shareMin {
             return append(connection, UnsafeRawBufferPointer(rebasing: block.bytes[range]))
         }
-        guard let record = findOpen(connection) else { return }
+        guard let found = findOpen(connection) else { return }
+        let record = writable(found)
         invariant(!record.pointee.flags.contains(.claimed), "appendShared during a claim")
         block.retain()
         let tail = record.pointee.outputTail
@@ -161,7 +166,7 @@ extension EventLoop {
                 start: Int32(range.lowerBound), end: Int32(range.upperBound), capacity: 0,
                 next: -1, spare: spare(behind: tail), isOwner: false, shared: block.address))
         if segments[pointer: record.pointee.outputTail].pointee.isBroadcast {
-            limitUnsent(record.pointee.descriptor, to: WriteSchedule.broadcastUnsentMax)
+            limitUnsent(found.pointee.descriptor, to: WriteSchedule.broadcastUnsentMax)
         }
         outputGrew(record, connection, range.count)
     }
@@ -170,7 +175,7 @@ extension EventLoop {
     /// `bytes` the kernel took, which is 0 on a TLS connection. The caller must append the rest.
     package func sendNow(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
         guard let record = findOpen(connection), record.pointee.stage == .open,
-            record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight]),
+            record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight, .hasGap]),
             record.pointee.flags.failure == 0
         else { return 0 }
         invariant(!record.pointee.flags.contains(.claimed), "sendNow during a claim")
@@ -264,7 +269,7 @@ extension EventLoop {
         record.pointee.outputTail = index
     }
 
-    private func outputGrew(
+    func outputGrew(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID, _ count: Int
     ) {
         record.pointee.outputCount &+= count
@@ -530,6 +535,7 @@ extension EventLoop {
 
     func freeOutput(_ index: Int32) {
         let record = table[index]
+        if record.pointee.flags.contains(.hasGap) { _ = closeGap(record) }
         while record.pointee.outputHead >= 0 { dropHead(record) }
         record.pointee.outputCount = 0
     }

@@ -7,6 +7,13 @@ extension EventLoop {
         findOpen(connection)?.pointee.descriptor
     }
 
+    /// The output that the kernel holds because the peer has not acknowledged it.
+    package func kernelOutputCount(_ connection: ConnectionID) -> Int {
+        guard let descriptor = socketDescriptor(of: connection) else { return 0 }
+        var count: Int32 = 0
+        return ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 ? Int(count) : 0
+    }
+
     /// Sets `TCP_NOTSENT_LOWAT`. A Unix socket has no such option, and stays as it is.
     func limitUnsent(_ descriptor: Int32, to bytes: Int) {
         _ = apus_set_option(descriptor, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, Int32(bytes))

@@ -18,6 +18,8 @@ struct WriteSchedule: ~Copyable {
     /// Flushed at the end of this turn.
     var dirty = ConnectionList()
     var broadcasts = ConnectionList()
+    /// By the address of the connection's record. Never iterated.
+    var gaps: [UnsafeMutablePointer<ConnectionRecord>: OutputGap] = [:]
 
     var isEmpty: Bool { dirty.isEmpty && broadcasts.isEmpty }
 }

@@ -47,6 +47,12 @@ final class SocketlessPort: WorkerPort {
     func sendNow(_: ConnectionKey, _ bytes: UnsafeRawBufferPointer) -> Int { bytes.count }
     func outputCount(_: ConnectionKey) -> Int { 0 }
     func stalledOutputBytes(_: ConnectionKey) -> Int? { nil }
+    func watchOutput(_: ConnectionKey) {}
+    func openGap(_: ConnectionKey, count: Int) {}
+    func isGapNext(_: ConnectionKey) -> Bool { true }
+    func fillGap(_: ConnectionKey, _ bytes: UnsafeRawBufferPointer, bufferedMax: Int) -> Int {
+        bytes.count
+    }
     func pauseInput(_: ConnectionKey) {}
     func resumeInput(_: ConnectionKey) {}
     func hasUnreadInput(_: ConnectionKey) -> Bool { false }

@@ -76,9 +76,11 @@ struct MemoryAccountTests {
                 + totals.value(DropReason.sessionClosed, of: .standard) == 4_000)
     }
 
-    @Test("a device that reads nothing gives its memory up to those that wait for it")
+    @Test("a device that reads nothing gives its memory up at the write timeout")
     func stalledHolders() throws {
-        let node = try RefusalRig(["TotalSessionMemoryBytes": "\(4 << 20)"])
+        let node = try RefusalRig([
+            "WriteTimeoutSeconds": "20", "TotalSessionMemoryBytes": "\(4 << 20)",
+        ])
         let (healthy, publisher) = try (node.open("healthy"), node.open("publisher"))
         for number in 0..<9 {
             let image = [UInt8](repeating: 7, count: 600_000)
@@ -94,9 +96,10 @@ struct MemoryAccountTests {
         #expect(node.rig.rigWorkers[0].port.outputCount(healthy.link.key) == 0)
         for _ in 0..<250 where node.rig.rigWorkers[0].port.outputCount(healthy.link.key) == 0 {
             node.rig.skip(.milliseconds(100))
+            node.rig.rigWorkers[0].worker.checkWrites()
             node.pass(2)
         }
         #expect(healthy.delivery()?.payload.count == 600_000)
-        #expect(node.rig.rigWorkers[0].worker.metrics.clientsShed > 0)
+        #expect(node.rig.rigWorkers[0].worker.metrics.clientsShed == 0)
     }
 }

@@ -18,6 +18,11 @@ package final class RigPort: WorkerPort {
         package var input: [UInt8] = []
         /// Written by the worker and not yet taken by the client.
         package var output: [UInt8] = []
+        /// The bytes that an open gap still lacks, and the output behind it.
+        fileprivate var missing = 0
+        fileprivate var behindGap: [UInt8] = []
+        /// What a gap's socket takes at once.
+        package var socketBytes = Int.max
         package var inputLimit = Int.max
         package var isPaused = false
         /// The input waits, as it does on a loop that is busy with other connections.
@@ -173,12 +178,42 @@ package final class RigPort: WorkerPort {
     }
 
     private func append(_ key: ConnectionKey, _ bytes: UnsafeRawBufferPointer) {
-        if let connection = self[key], !connection.isClosing { connection.output += bytes }
+        guard let connection = self[key], !connection.isClosing else { return }
+        if connection.missing > 0 {
+            connection.behindGap += bytes
+        } else {
+            connection.output += bytes
+        }
+    }
+
+    package func watchOutput(_ connection: ConnectionKey) { self[connection]?.wasFull = true }
+
+    package func openGap(_ connection: ConnectionKey, count: Int) {
+        invariant(self[connection]?.missing ?? 0 == 0, "a second gap is opened")
+        self[connection]?.missing = count
+    }
+
+    package func isGapNext(_ connection: ConnectionKey) -> Bool {
+        self[connection]?.output.isEmpty == true
+    }
+
+    package func fillGap(_ key: ConnectionKey, _ bytes: UnsafeRawBufferPointer, bufferedMax: Int)
+        -> Int
+    {
+        guard let connection = self[key], !connection.isClosing else { return 0 }
+        invariant(!isClaimed(key) && bytes.count <= connection.missing, "a gap is filled wrongly")
+        let taken = bytes.prefix(max(connection.socketBytes, bufferedMax))
+        connection.output += taken
+        connection.missing -= taken.count
+        if connection.missing == 0 {
+            connection.output += exchange(&connection.behindGap, with: [])
+        }
+        return taken.count
     }
 
     package func outputCount(_ connection: ConnectionKey) -> Int {
         invariant(!isClaimed(connection), "output size is read while output is claimed")
-        return self[connection]?.output.count ?? 0
+        return self[connection].map { $0.output.count + $0.behindGap.count } ?? 0
     }
 
     package func stalledOutputBytes(_ connection: ConnectionKey) -> Int? {

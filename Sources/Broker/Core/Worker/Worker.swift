@@ -125,6 +125,8 @@ package final class Worker {
     /// A buffer that is reused for each message, and empty between messages.
     var receiverList: [StoredReceiver] = []
     var acknowledging = AcknowledgingSessions()
+    /// The downloads that have bytes in memory. Their sessions' credit bounds them.
+    var downloads: [Download] = []
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
@@ -289,7 +291,8 @@ package final class Worker {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             largePackets.nextReview, input.mail.nextReview,
-            subscribing.nextDeadline(now: now), replays.queries.nextDeadline(now: now),
+            min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)),
+            replays.queries.nextDeadline(now: now),
             min(
                 fanOuts.stored.windows.nextDeadline(now: now),
                 connecting.nextDeadline(now: now)),

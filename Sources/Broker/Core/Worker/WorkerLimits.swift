@@ -43,8 +43,6 @@ package enum WorkerLimits {
     /// once.
     package static let memoryReviewInterval = Duration.milliseconds(50)
     package static let backlogsPerReview = 4_096
-    /// How long a client may read nothing while other clients wait for the memory that it holds.
-    package static let heldMemoryStallMax = Duration.seconds(20)
     /// The bytes of backlogs that one tenant's sessions may be fetching from storage on a worker.
     package static let storageReadBytesMax = 2 << 20
     /// How long the replays of one large retained message are collected for one insert.

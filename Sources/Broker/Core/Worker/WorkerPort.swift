@@ -37,6 +37,20 @@ package protocol WorkerPort: AnyObject {
 
     /// The memory of that output apart from shared blocks, or nil unless it waits for the peer.
     func stalledOutputBytes(_ connection: ConnectionKey) -> Int?
+    /// The further output that the kernel holds. Costs a system call.
+    func kernelOutputCount(_ connection: ConnectionKey) -> Int
+    /// Has the worker's `outputDrained` called once, after a send that leaves little output.
+    func watchOutput(_ connection: ConnectionKey)
+
+    /// Leaves a gap for the `sharedCount` bytes of the last commit. Later output waits behind it.
+    func openGap(_ connection: ConnectionKey, count: Int)
+    /// Whether all output before the gap has been sent.
+    func isGapNext(_ connection: ConnectionKey) -> Bool
+    /// Supplies the gap's next bytes, and returns how many were taken: those that can be sent at
+    /// once, and up to `bufferedMax` more.
+    func fillGap(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer, bufferedMax: Int)
+        -> Int
+
     /// Closes now, or once everything appended has been sent.
     func close(_ connection: ConnectionKey, afterFlush: Bool)
     /// Pause and resume the delivery of input. Bytes that arrived during the pause are delivered on
@@ -111,6 +125,7 @@ extension WorkerPort {
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
     package var accessInspector: AccessInspector? { nil }
+    package func kernelOutputCount(_ connection: ConnectionKey) -> Int { 0 }
     package var hasAccessRules: Bool { accessInspector?.hasRules == true }
 }
 

@@ -45,11 +45,13 @@ package enum InboxQuery: Equatable, Sendable {
     indirect case delayed(DelayedQuery)
     /// Asks for `AttachCommand.login`. Exists from `ClusterVersion.definitions` on.
     case login(SessionName)
+    /// Like `records`, for some bytes of one message. From `ClusterVersion.definitions` on.
+    case slice(SessionName, sequence: UInt64, offset: UInt32, count: UInt32)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
-        case streamState, streamRead, streamTail, replays, declaration, delayed, login
+        case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
     }
 
     private var kind: Kind {
@@ -74,6 +76,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .declaration: .declaration
         case .delayed: .delayed
         case .login: .login
+        case .slice: .slice
         case .replays: .replays
         }
     }
@@ -99,6 +102,11 @@ package enum InboxQuery: Equatable, Sendable {
         case .pendingWills(let tenant, let bucket):
             writer.append(lengthPrefixed16: tenant)
             writer.append(bigEndian: bucket)
+        case .slice(let session, let sequence, let offset, let count):
+            session.encode(into: &writer)
+            writer.append(bigEndian: sequence)
+            writer.append(bigEndian: offset)
+            writer.append(bigEndian: count)
         case .pendingSources: break
         case .resubscribe(let command): command.encode(into: &writer)
         case .show(let session), .owner(let session), .streamState(let session),
@@ -139,6 +147,10 @@ package enum InboxQuery: Equatable, Sendable {
             case .declaration: .declaration(SessionName(&fields))
             case .delayed: .delayed(DelayedQuery(&fields))
             case .login: .login(SessionName(&fields))
+            case .slice:
+                .slice(
+                    SessionName(&fields), sequence: fields.u64(), offset: fields.u32(),
+                    count: fields.u32())
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(

@@ -199,8 +199,11 @@ package final class InboxMachine: RangeMachine {
             case .peek(let session, let first, let limit):
                 peek(session, from: first, limit: Int(limit), PendingPeek(ticket: ticket), output)
             case .records(let session, let first, let limit):
-                let whole = PendingPeek(ticket: ticket, isWhole: true)
+                let whole = PendingPeek(ticket: ticket, part: 0..<Int.max)
                 peek(session, from: first, limit: Int(limit), whole, output)
+            case .slice(let session, let sequence, let offset, let count):
+                let part = PendingPeek(ticket: ticket, part: Int(offset)..<Int(offset) + Int(count))
+                peek(session, from: sequence, limit: 1, part, output)
             case .keyedPublish(let publisher, let key):
                 keyedPublish(publisher, key: key, ticket, output)
             case .pendingSources: pendingSources(ticket, output)

@@ -1,10 +1,11 @@
 import Base
 import KV
 
-/// A page of a queue whose rows are being read for a `peek` or `records` query.
+/// A page of a queue whose rows are being read for a `peek`, `records` or `slice` query.
 struct PendingPeek {
     var ticket: QueryTicket
-    var isWhole = false
+    /// The bytes of each record to return, or nil for previews.
+    var part: Range<Int>?
     var entries: [EntryRead] = []
     /// The flags of each entry, or nil if only its row has them.
     var flags: [UInt8?] = []
@@ -18,8 +19,9 @@ struct PendingPeek {
             let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
             let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
             guard let record, let flags = known ?? row?.flags else { continue }
-            guard !isWhole else {
-                whole.entries.append((read.sequence, Array(record)))
+            if let part {
+                whole.entries.append(
+                    (read.sequence, Array(record.dropFirst(part.lowerBound).prefix(part.count))))
                 continue
             }
             let preview = record.withUnsafeBytes {
@@ -30,7 +32,7 @@ struct PendingPeek {
         }
         output.respond(ticket) { writer in
             writer.append(status: .ok)
-            if isWhole { whole.encode(into: &writer) } else { previews.encode(into: &writer) }
+            if part != nil { whole.encode(into: &writer) } else { previews.encode(into: &writer) }
         }
     }
 }

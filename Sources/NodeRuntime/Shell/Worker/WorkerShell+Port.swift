@@ -55,6 +55,24 @@ extension WorkerShell {
         withLoop { $0.stalledOutputBytes(id(connection)) }
     }
 
+    func kernelOutputCount(_ connection: ConnectionKey) -> Int {
+        loop.kernelOutputCount(id(connection))
+    }
+
+    func watchOutput(_ connection: ConnectionKey) { loop.watchOutput(id(connection)) }
+
+    func openGap(_ connection: ConnectionKey, count: Int) {
+        loop.openGap(id(connection), count: count)
+    }
+
+    func isGapNext(_ connection: ConnectionKey) -> Bool { loop.isGapNext(id(connection)) }
+
+    func fillGap(_ connection: ConnectionKey, _ bytes: UnsafeRawBufferPointer, bufferedMax: Int)
+        -> Int
+    {
+        loop.fillGap(id(connection), bytes, bufferedMax: bufferedMax)
+    }
+
     func close(_ connection: ConnectionKey, afterFlush: Bool) {
         let stage = stageOf(connection)
         if stage >= 0, stages[pointer: stage].pointee.isOpen {

@@ -49,7 +49,6 @@ package final class NodeLoad: Sendable {
         case bufferedSquares
         case otherMemory
         case workersWithCause
-        case readsWaitedAt
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
     }
@@ -229,12 +228,6 @@ package final class NodeLoad: Sendable {
         let squares = MemoryShares.square(after) - MemoryShares.square(before)
         cells.add(Cell.bufferedBytes.rawValue, UInt64(truncatingIfNeeded: after - before))
         cells.add(Cell.bufferedSquares.rawValue, UInt64(truncatingIfNeeded: squares))
-    }
-
-    /// When a read from storage last waited for memory on any worker.
-    var readsWaitedAt: Instant {
-        get { Instant(nanoseconds: cells.load(Cell.readsWaitedAt.rawValue)) }
-        set { cells.publish(Cell.readsWaitedAt.rawValue, newValue.nanoseconds) }
     }
 
     func countWorkersWithCause(_ change: Int) {

@@ -201,7 +201,7 @@ extension Worker {
         }
     }
 
-    func shedSlowReader(_ session: SessionHandle, _ verdict: MemoryShares.Verdict) {
+    private func shedSlowReader(_ session: SessionHandle, _ verdict: MemoryShares.Verdict) {
         metrics.clientsShed &+= 1
         disconnect(
             session, .serverBusy, .disconnect(.serverBusy(reason: verdict.cause.text)),

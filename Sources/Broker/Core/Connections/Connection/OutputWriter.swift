@@ -204,19 +204,18 @@ struct OutputWriter: ~Copyable {
         }
     }
 
-    /// Measures the next connection of `backlogs`, which must not be empty. `stall` is the time
-    /// since its client last read, or nil if no output waits for it.
-    mutating func reviewNextBacklog(now: Instant) -> (session: SessionHandle, stall: Duration?) {
+    /// Measures the next connection of `backlogs`, which must not be empty. Returns whether output
+    /// waits for its client.
+    mutating func reviewNextBacklog() -> (session: SessionHandle, isStalled: Bool) {
         let session = backlogs.nextToReview()
         settle(session)
         guard let held = port.use({ $0.stalledOutputBytes(session.pointee.connection) }) else {
             _ = endBacklog(session, isReset: false)
-            return (session, nil)
+            return (session, false)
         }
-        let (change, stall) = backlogs.recordStalled(
-            session, held: held, unsent: unsentCount(session), now: now)
+        let change = backlogs.recordStalled(session, held: held, unsent: unsentCount(session))
         memory.charge(change, to: session.pointee.tenant)
-        return (session, stall)
+        return (session, true)
     }
 
     /// Releases a connection's charge. Returns the number of QoS 0 messages that it was stalled

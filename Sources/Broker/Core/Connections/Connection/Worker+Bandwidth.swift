@@ -84,6 +84,7 @@ extension Worker {
         sendQueued(session)
         if session.pointee.windows.isStored, !session.pointee.isOutputFull {
             grantCredit(session, restarts: false)
+            markAcknowledging(session)
         }
     }
 

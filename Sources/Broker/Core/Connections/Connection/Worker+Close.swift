@@ -175,6 +175,7 @@ extension Worker {
         session.pointee.timer = .none
         authorizations.expiries.cancel(session.index, &timers)
         authorizations.requests.end(session.index)
+        abandonDownload(session)
         output.stopWatching(session)
         if !largePackets.isEmpty { largePackets.remove(session.ref) }
         cleanBackpressure.endDelays(session, &timers)

@@ -20,7 +20,9 @@ extension Worker {
         let unsent = output.unsentCount(session)
         let seconds = tenants[session.pointee.tenant].pointee.settings.writeTimeoutSeconds
         guard unsent > 0, seconds > 0 else { return output.stopWatching(session) }
-        let stall = output.watch(session, unsent: unsent, now: now)
+        // The kernel takes more only when half of its buffer is free, which hides slow progress.
+        let unread = unsent + port.kernelOutputCount(session.pointee.connection)
+        let stall = output.watch(session, unsent: unread, now: now)
         guard stall >= .seconds(seconds), now >= timeoutsDeferredUntil else { return }
         disconnect(session, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
     }

@@ -29,6 +29,13 @@ package struct SendPacer {
         max(Self.windowBytesMin, Self.gain &* Int(recentBytes))
     }
 
+    /// Like `windowBytes`, for a client that may have been silent for a while.
+    func windowBytes(at now: Instant) -> Int {
+        var pacer = self
+        pacer.advance(to: now)
+        return pacer.windowBytes
+    }
+
     /// Whether one more message may be sent while `open` are unacknowledged.
     @inline(__always)
     package func hasRoom(open: Int) -> Bool { open < messagesMin || openBytes < windowBytes }
@@ -41,10 +48,14 @@ package struct SendPacer {
 
     /// Records that `count` messages were acknowledged and `open` remain in flight.
     package mutating func recordAcknowledged(_ count: Int, open: Int, now: Instant) {
+        let before = period
         advance(to: now)
         let bytes = open == 0 ? Int(openBytes) : Int(openBytes) * count / (count + open)
         openBytes -= UInt32(bytes)
-        recentBytes = UInt32(clamping: Int(recentBytes) + bytes)
+        // A large message that took many periods does not show a fast client.
+        let periods = Int(period &- before)
+        recentBytes = UInt32(
+            clamping: Int(recentBytes) + (periods > 2 ? 2 * bytes / periods : bytes))
     }
 
     @inline(__always)

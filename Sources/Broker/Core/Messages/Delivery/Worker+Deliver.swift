@@ -249,6 +249,9 @@ extension Worker {
     /// is sent from the message's record, which all receivers share.
     private func writeLargePayload(_ message: inout Message, _ session: SessionHandle) {
         let payload = message.payload
+        if let download = session.pointee.stored?.download, download.position == 0 {
+            return beginDownload(download, payload: payload, session)
+        }
         let connection = session.pointee.connection
         output.settle(session, shared: payload, isShared: isFanOut || message.hasRecord)
         var unsent = payload.count

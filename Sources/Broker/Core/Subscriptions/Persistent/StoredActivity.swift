@@ -26,6 +26,10 @@ struct StoredActivity {
     /// records.
     private var unstoredCount = 0
     private var unstoredBytes = 0
+    /// The size of the stored messages in `waiting`.
+    private(set) var waitingBytes = 0
+    /// The message whose packet is being written.
+    var download: Download?
     var outcomes = AwaitedOutcomes()
     /// Entries that were transferred from group inboxes to the session's own inbox, oldest first.
     /// Each is acknowledged to its group when the client next completes a message. Bounded by the
@@ -40,7 +44,9 @@ struct StoredActivity {
 
     /// Whether a new value could replace this one.
     var isUnused: Bool {
-        guard openSizes.isEmpty, acknowledgements.isEmpty, waiting.isEmpty else { return false }
+        guard openSizes.isEmpty, acknowledgements.isEmpty, waiting.isEmpty, download == nil else {
+            return false
+        }
         let hasQoS2 = !unreleased.isEmpty || !resumedIDs.isEmpty || !outcomes.isUnused
         let hasLeases = !transferred.isEmpty || !refused.isEmpty
         return !hasQoS2 && !hasLeases && depthEstimate.messages == 0 && replayed.isEmpty
@@ -54,21 +60,21 @@ struct StoredActivity {
 
     mutating func wait(_ entry: WaitingPush) {
         waiting.append(entry)
-        countUnstored(entry, 1)
+        count(entry, 1)
     }
 
     mutating func removeFirstWaiting() {
-        countUnstored(waiting[waiting.startIndex], -1)
+        count(waiting[waiting.startIndex], -1)
         // Free the record now, because a slice keeps its removed elements alive.
         waiting[waiting.startIndex].record = nil
         waiting.removeFirst()
         if waiting.isEmpty { waiting = [] }
     }
 
-    private mutating func countUnstored(_ entry: WaitingPush, _ sign: Int) {
-        guard entry.sequence == 0 else { return }
+    private mutating func count(_ entry: WaitingPush, _ sign: Int) {
+        guard entry.sequence == 0 else { return waitingBytes += sign * entry.size }
         unstoredCount += sign
-        unstoredBytes += sign * (entry.record?.block.count ?? 0)
+        unstoredBytes += sign * entry.size
     }
 
     /// Records the PUBACKs of consecutive entries, and returns the size of their messages.

@@ -73,6 +73,14 @@ final class StoredState {
     var unreadBytes: Int { depthEstimate.bytes - finished.bytes - (bytesPushed - bytesFinished) }
 
     var hasWaiting: Bool { activity?.pointee.waiting.isEmpty == false }
+    var isDownloading: Bool { activity?.pointee.download != nil }
+
+    /// The pushed bytes that have not reached the connection's output.
+    var unwrittenBytes: Int {
+        guard let activity else { return 0 }
+        return activity.pointee.waitingBytes + (activity.pointee.download?.size ?? 0)
+    }
+
     var isWaitingFull: Bool { activity?.pointee.isWaitingFull == true }
 
     func wait(_ entry: WaitingPush) { active.pointee.wait(entry) }
@@ -126,6 +134,12 @@ final class StoredState {
 /// The fields of the activity. Reading one allocates nothing.
 extension StoredState {
     var waiting: ArraySlice<WaitingPush> { activity?.pointee.waiting ?? [] }
+
+    @inline(__always)
+    var download: Download? {
+        get { activity?.pointee.download }
+        _modify { yield &active.pointee.download }
+    }
 
     @inline(__always)
     var openSizes: OpenEntrySizes {

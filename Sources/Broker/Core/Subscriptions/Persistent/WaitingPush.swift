@@ -6,10 +6,14 @@ struct WaitingPush {
     let sequence: UInt64
     let flags: PushFlags
     private let subscriptionIDs: [UInt32]
-    /// Nil once the entry has been removed from its list.
+    let size: Int
+    /// Nil if `download` has the message, or the entry has been removed from its list.
     var record: HeldRecord?
+    let download: Download?
 
-    init(_ entry: PushedEntry, _ record: HeldRecord) {
+    init(_ entry: PushedEntry, _ record: HeldRecord?, _ download: Download? = nil) {
+        size = entry.record.count
+        self.download = download
         sequence = entry.sequence
         flags = entry.flags
         subscriptionIDs = Array(entry.subscriptionIDs)
@@ -18,6 +22,7 @@ struct WaitingPush {
 
     /// Calls `body` with a view that is valid during the call.
     func withView(_ body: (PushedEntry, SharedBlock) -> Void) {
+        let record = record ?? download?.cachedRecord
         guard let block = record?.block else { return }
         subscriptionIDs.withUnsafeBufferPointer {
             body(

@@ -22,6 +22,29 @@ extension Worker {
         }
     }
 
+    /// Grants more credit if that is worth a message, and else waits for the output to drain.
+    func renewCredit(_ stored: StoredState, _ session: SessionHandle) {
+        guard !session.pointee.flags.contains(.outputHeld) else { return }
+        let left = max(stored.bytesGranted - stored.bytesPushed, 0)
+        let wanted = bytesToGrant(stored, session) - stored.bytesPushed
+        let messagesLeft = stored.messagesGranted - stored.messagesFinished
+        if wanted > 2 * left || messagesLeft <= session.pointee.creditMessages(tenants) / 2 {
+            grantCredit(session, restarts: false)
+        } else if left == 0, output.unsentCount(session) > 0 {
+            output.settle(session)
+            port.watchOutput(session.pointee.connection)
+        }
+    }
+
+    /// The total that the leader may push. It bounds the unacknowledged bytes, and keeps those in
+    /// this node's memory within what the client has recently read.
+    private func bytesToGrant(_ stored: StoredState, _ session: SessionHandle) -> Int {
+        let open = stored.bytesPushed - stored.bytesFinished
+        let held = open <= 0 ? 0 : min(stored.unwrittenBytes + output.unsentCount(session), open)
+        let heldMax = max(session.pointee.windows.pacer.windowBytes(at: now), Download.heldBytesMax)
+        return stored.bytesPushed + min(session.pointee.creditBytes(tenants) - open, heldMax - held)
+    }
+
     /// Builds the current credit message; nil if the session is not persistent or has to wait. If
     /// the leader that receives it does not know the session, the connection is closed.
     func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
@@ -36,7 +59,7 @@ extension Worker {
                 stored.messagesGranted,
                 stored.messagesFinished + session.pointee.creditMessages(tenants))
             stored.bytesGranted = max(
-                stored.bytesGranted, stored.bytesFinished + session.pointee.creditBytes(tenants))
+                stored.bytesGranted, bytesToGrant(stored, session))
         } else if !restarts {
             return nil
         }
@@ -71,7 +94,12 @@ extension Worker {
         defer { block?.release() }
         // The review drops the record from `sharedRecords`, even if no session takes it.
         if block != nil { output.memory.charge(0, to: TenantSlot(0)) }
-        for message in messages { receive(message, block, from: sender) }
+        // The first session must already see how many share the record.
+        block?.retain(UInt32(messages.count))
+        for message in messages {
+            block?.release()
+            receive(message, block, from: sender)
+        }
     }
 
     /// Handles the pushed entries of one session. `block` is the record of all entries, if it is
@@ -104,7 +132,13 @@ extension Worker {
                 let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
                 let block = isLarge ? share(entry.record, session.pointee.tenant).block : block
                 defer { if isLarge { block?.release() } }
-                if !stored.hasWaiting, session.pointee.mayPush(entry.sequence, entry.flags) {
+                if let block, let download = makeDownload(entry, block, session) {
+                    stored.wait(WaitingPush(entry, nil, download))
+                    sendWaiting(stored, session)
+                    return session.pointee.phase == .live
+                } else if !stored.hasWaiting, !stored.isDownloading,
+                    session.pointee.mayPush(entry.sequence, entry.flags)
+                {
                     push(entry, block, stored, session)
                     return session.pointee.phase == .live
                 } else if entry.sequence == 0,
@@ -119,6 +153,7 @@ extension Worker {
                 }
                 return true
             }
+            if stored.bytesPushed >= stored.bytesGranted { markAcknowledging(session) }
         }
     }
 
@@ -131,10 +166,16 @@ extension Worker {
 
     func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
-            session.pointee.mayPush(entry.sequence, entry.flags)
+            !stored.isDownloading, session.pointee.mayPush(entry.sequence, entry.flags)
         {
+            if let download = entry.download, download.cachedRecord == nil {
+                return readSlice(of: download, session)
+            }
             stored.removeFirstWaiting()
+            stored.download = entry.download
             entry.withView { push($0, $1, stored, session) }
+            // The message was dropped instead.
+            if stored.download?.position == 0 { stored.download.take()?.cancel() }
         }
     }
 

@@ -58,7 +58,8 @@ extension Worker {
         markAcknowledging(session)
     }
 
-    private func markAcknowledging(_ session: SessionHandle) {
+    /// Has the session's acknowledgements and credit reviewed at the end of the turn.
+    func markAcknowledging(_ session: SessionHandle) {
         guard let stored = session.pointee.stored, !stored.marks.contains(.due) else {
             return
         }
@@ -85,18 +86,15 @@ extension Worker {
         guard let session = find(ref), let stored = session.pointee.stored else { return }
         stored.marks.remove(.due)
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
-        let bytesLeft = stored.bytesGranted - stored.bytesFinished
         let isCreditLow =
             messagesLeft <= session.pointee.creditMessages(tenants) / 2
-            || bytesLeft <= session.pointee.creditBytes(tenants) / 2
+            || stored.finished.bytes >= session.pointee.creditBytes(tenants) / 2
         if isCreditLow || !mayHoldAcknowledgements(stored, session) {
             proposeAcknowledgements(stored, session, ref)
         } else if !stored.acknowledgements.isEmpty, !stored.marks.contains(.held) {
             holdAcknowledgements(stored, session, ref)
         }
-        if isCreditLow, !session.pointee.flags.contains(.outputHeld) {
-            grantCredit(session, restarts: false)
-        }
+        renewCredit(stored, session)
     }
 
     /// A replay of retained messages continues only when acknowledgements are committed.

@@ -13,8 +13,6 @@ struct OutputBacklogs {
         var unsent = 0
         /// Whether the last review found the output waiting for the client.
         var isStalled = false
-        /// Since when the client has read nothing; nil until the next review.
-        var idleSince: Instant?
         /// A sample of the latest packets: their size, and the QoS 0 messages among them.
         var sampledBytes = 0
         var sampledQoS0 = 0
@@ -56,7 +54,6 @@ struct OutputBacklogs {
         let at = position(of: session) ?? add(session)
         var entry = entries[at]
         let charged = entry.charged
-        if before < entry.unsent { entry.idleSince = nil }
         entry.unsent = before + packets.count + shared
         entry.charged = min(charged, before) + packets.count + room + 1
         if entry.sampledBytes > entry.unsent, entry.sampledBytes > Self.sampleBytesMax {
@@ -92,15 +89,11 @@ struct OutputBacklogs {
     }
 
     /// Records the port's counts for a stalled connection. Returns the change of the charge.
-    mutating func recordStalled(_ session: SessionHandle, held: Int, unsent: Int, now: Instant) -> (
-        change: Int, stall: Duration
-    ) {
-        guard let at = position(of: session) else { return (0, .zero) }
-        let since = unsent < entries[at].unsent ? now : entries[at].idleSince ?? now
+    mutating func recordStalled(_ session: SessionHandle, held: Int, unsent: Int) -> Int {
+        guard let at = position(of: session) else { return 0 }
         entries[at].isStalled = true
         entries[at].unsent = unsent
-        entries[at].idleSince = since
-        return (held - exchange(&entries[at].charged, with: held), now - since)
+        return held - exchange(&entries[at].charged, with: held)
     }
 
     mutating func remove(_ session: SessionHandle) -> Entry? {

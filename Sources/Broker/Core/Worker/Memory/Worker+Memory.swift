@@ -12,30 +12,21 @@ extension Worker {
         let hasCause = output.memory.publish(tenants, nodeLoad, limits, isReview: isReview)
         if output.memory.hasFullTenant, nodeLoad.shares(limits).hasCause { nodeLoad.recordCause() }
         overload.recordCause(hasCause, &timers, now: now)
-        // The review also ends the wait of a window whose reads were lost.
+        // Only the review notices that memory has been freed.
         if storageReads.hasWaiters { output.memory.charge(0, to: TenantSlot(0)) }
         output.memory.armTimer(&timers, now: now)
     }
 
-    /// How long stalled clients may be shed after a read has waited for memory. It spans many
-    /// reviews, because another worker may hold that memory.
-    private static var sheddingPeriod: Duration { .seconds(1) }
-
     /// Stops the output of a full tenant's slow readers, and resumes those that have caught up.
     func reviewMemory() {
-        if storageReads.lacksMemory { nodeLoad.readsWaitedAt = now }
-        var shedsLeft =
-            now < nodeLoad.readsWaitedAt + Self.sheddingPeriod ? WorkerLimits.shedPerCheck : 0
+        reviewDownloads()
         for _ in 0..<min(output.backlogs.count, WorkerLimits.backlogsPerReview)
         where output.backlogs.count > 0 {
-            let (session, stall) = output.reviewNextBacklog(now: now)
+            let (session, isStalled) = output.reviewNextBacklog()
             guard session.pointee.phase == .live else { continue }
-            if let stall, output.memory.isFull(session.pointee.tenant) {
+            if isStalled, output.memory.isFull(session.pointee.tenant) {
                 session.pointee.flags.insert(.outputFull)
-                guard shedsLeft > 0, stall > WorkerLimits.heldMemoryStallMax else { continue }
-                shedsLeft -= 1
-                shedSlowReader(session, memoryVerdict(session.pointee.tenant))
-            } else if stall == nil {
+            } else if !isStalled {
                 outputDrained(session.index)
             }
         }
@@ -57,19 +48,21 @@ extension Worker {
     /// Whether a persistent session may be granted more credit now. If not, it is resumed later.
     @inline(__always)
     func mayReadQueue(_ stored: StoredState, _ session: SessionHandle) -> Bool {
-        guard stored.messagesGranted == 0 || output.memory.hasFullTenant else { return true }
-        return beginRead(stored, session)
+        stored.bytesPushed < stored.bytesGranted || beginRead(stored, session)
     }
 
+    /// A client that has proven fast is not paced, and neither is a backlog that a socket takes.
     private func beginRead(_ stored: StoredState, _ session: SessionHandle) -> Bool {
-        let backlog = stored.messagesGranted == 0 ? stored.unreadBytes : 0
-        let isLarge = backlog >= StorageReads.bytesMin
-        guard isLarge || stored.messagesGranted > 0 && session.pointee.flags.contains(.outputFull)
+        let backlog = stored.unreadBytes
+        guard backlog >= StorageReads.bytesMin, !stored.isDownloading, !stored.hasWaiting,
+            session.pointee.windows.pacer.windowBytes(at: now) <= Download.heldBytesMax
         else { return true }
-        if waitsForMemory(session) { return false }
-        let page = max(
-            session.pointee.creditBytes(tenants), backlog / max(stored.depthEstimate.messages, 1))
-        return !isLarge || storageReads.begin(min(backlog, page), session, now: now)
+        if stored.messagesGranted == 0, backlog > StorageReads.socketBytes, waitsForMemory(session)
+        {
+            return false
+        }
+        let page = max(Download.heldBytesMax, backlog / max(stored.depthEstimate.messages, 1))
+        return storageReads.begin(min(backlog, page), session, now: now)
     }
 
     func waitsForMemory(_ session: SessionHandle) -> Bool {
@@ -85,7 +78,7 @@ extension Worker {
                 return
             }
             guard let session = find(ref), session.pointee.phase == .live else { continue }
-            grantCredit(session, restarts: false)
+            resumeStoredOutput(session)
             resumeReplays(session)
         }
     }

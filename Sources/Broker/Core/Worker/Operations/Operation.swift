@@ -40,6 +40,7 @@ enum Operation {
     /// PUBREC this command commits. `FinishedEntries` describes the entries that it removes from
     /// the queue.
     case acknowledge(SessionRef, received: [UInt64], FinishedEntries)
+    case slice(Download)
     case outboxPut(SessionRef, serial: UInt32)
     case outboxDone(OutboxTask)
     indirect case delay(DelayCommand, TenantSlot, PublishOrigin, WindowCharge)

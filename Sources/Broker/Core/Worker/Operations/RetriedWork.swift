@@ -22,6 +22,7 @@ enum RetriedWork {
     case replacedWill(RetainTask)
     /// A retained-message replay whose range did not respond.
     case replay(ReplayTask)
+    case slice(Download)
     /// A publish into a congested outbox. It is acknowledged after `pause` retry intervals.
     case outboxPut(SessionRef, serial: UInt32, pause: Int)
     /// Reports to the outbox's range that a message has been fanned out.

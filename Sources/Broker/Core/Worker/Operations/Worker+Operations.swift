@@ -122,6 +122,7 @@ extension Worker {
         case .sourceSurvey: survey.receive(isDone ? result.array : [])
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
+        case .slice(let download): sliceRead(download, isDone ? result.array : [])
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])

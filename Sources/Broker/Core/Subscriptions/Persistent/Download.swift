@@ -1,0 +1,93 @@
+import Base
+
+/// A large message of a persistent session's queue, on its way to a client that may be slow.
+///
+/// ```
+///   record:   [ written to the port ][ cached ][ only in the store ]
+///                                    ^ position
+/// ```
+/// It arrives whole. If the client does not take it promptly, the cache is dropped, and the rest is
+/// read again whenever the socket has room. Owned by the connection's `StoredState`.
+final class Download {
+    /// What a slow reader may keep in memory, besides one piece.
+    static var heldBytesMax: Int { 64 << 10 }
+    /// The pieces for the port fit its blocks of 16 and 64 KiB, also when they are encrypted.
+    static var smallPieceBytes: Int { 15 << 10 }
+    private static var largePieceBytes: Int { 60 << 10 }
+    /// Socket buffers take less than this, so a client that takes more without a stall is fast.
+    private static var burstBytesMin: Int { 512 << 10 }
+    /// A full socket wakes its writer when it has room for a little less than this.
+    private static var readBytesMin: Int { 192 << 10 }
+    /// The store reads the whole message for each slice, so a message has at most this many.
+    private static var readsMax: Int { 64 }
+    /// The reviews without progress after which the client counts as slow.
+    private static var idleReviewsMax: Int { 3 }
+
+    let session: SessionRef
+    let sequence: UInt64
+    let size: Int
+    /// 0 until the packet's header has been written.
+    private(set) var position = 0
+    private var cache: (record: HeldRecord, start: Int)?
+    private var stalledAt = 0
+    private var idleReviews = 0
+    /// Whether a read or its retry is in progress.
+    var isReading = false
+    /// Whether `Worker.downloads` has it.
+    var isListed = false
+
+    init(_ record: HeldRecord, sequence: UInt64, session: SessionRef) {
+        self.session = session
+        self.sequence = sequence
+        size = record.block.count
+        cache = (record, 0)
+    }
+
+    /// Whether so many readers share a block that each one's part is small. Two of its references
+    /// belong to the first reader.
+    static func isCheap(_ block: SharedBlock) -> Bool {
+        block.count <= heldBytesMax * max(block.references - 1, 1)
+    }
+
+    var isComplete: Bool { position == size }
+    var cachedRecord: HeldRecord? { cache?.record }
+
+    /// The next bytes, which are valid until the download changes.
+    var cachedBytes: UnsafeRawBufferPointer? {
+        cache.map {
+            UnsafeRawBufferPointer(rebasing: $0.record.block.bytes[(position - $0.start)...])
+        }
+    }
+
+    var pieceBytes: Int {
+        position - stalledAt < Self.burstBytesMin ? Self.smallPieceBytes : Self.largePieceBytes
+    }
+
+    /// The bytes to read next. Access checks and traces need the whole message at its start.
+    var nextRead: Range<Int> {
+        let count = max(Self.readBytesMin, size / Self.readsMax, 2 * (position - stalledAt))
+        return position..<(position == 0 ? size : min(position + count, size))
+    }
+
+    func keep(_ slice: HeldRecord) {
+        cache = (slice, position)
+        idleReviews = 0
+    }
+
+    func advance(by count: Int) {
+        position += count
+        idleReviews = 0
+        if cachedBytes?.isEmpty == true { cache = nil }
+    }
+
+    /// Counts a review at which the client took nothing, and drops the cache if it is slow.
+    func recordIdle(isMemoryFull: Bool) {
+        idleReviews += 1
+        guard isMemoryFull || idleReviews >= Self.idleReviewsMax else { return }
+        stalledAt = position
+        guard let block = cache?.record.block, block.count > size / Self.readsMax else { return }
+        if block.count < size || !Self.isCheap(block) { cache = nil }
+    }
+
+    func cancel() { cache = nil }
+}

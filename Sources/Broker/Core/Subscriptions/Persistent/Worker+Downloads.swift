@@ -1,0 +1,165 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Sends the large messages of persistent sessions in slices. See `Download`.
+///
+/// The packet's header is written as usual, and its payload fills a gap in the output. The session's
+/// later entries wait meanwhile.
+extension Worker {
+    /// Returns nil if the entry is sent in one piece: it is small, widely shared, not kept in the
+    /// queue, or its client has just acknowledged as much.
+    @inline(never)
+    func makeDownload(_ entry: PushedEntry, _ block: SharedBlock, _ session: SessionHandle)
+        -> Download?
+    {
+        guard entry.flags.qos > 0, !Download.isCheap(block), sendBuffer.versions.active >= .budgets,
+            block.count + output.unsentCount(session)
+                > session.pointee.windows.pacer.windowBytes(at: now),
+            Message(record: entry.record, tenant: session.pointee.tenant).payload.count
+                >= WorkerLimits.sharedPayloadMin
+        else { return nil }
+        block.retain()
+        output.memory.charge(block, to: session.pointee.tenant)
+        let download = Download(HeldRecord(block), sequence: entry.sequence, session: session.ref)
+        list(download)
+        return download
+    }
+
+    private func list(_ download: Download) {
+        if !exchange(&download.isListed, with: true) { downloads.append(download) }
+    }
+
+    /// Follows the header of the download's packet.
+    func beginDownload(
+        _ download: Download, payload: UnsafeRawBufferPointer, _ session: SessionHandle
+    ) {
+        output.settle(session, shared: payload, isShared: false)
+        port.openGap(session.pointee.connection, count: payload.count)
+        output.memory.charge(Download.smallPieceBytes, to: session.pointee.tenant)
+        download.advance(by: download.size - payload.count)
+        writePiece(of: download, bufferedMax: download.pieceBytes, session)
+    }
+
+    /// Writes or reads the next bytes if the socket has room.
+    func continueDownload(_ download: Download, _ session: SessionHandle) {
+        guard !download.isReading else { return }
+        if !port.isGapNext(session.pointee.connection) {
+            port.watchOutput(session.pointee.connection)
+        } else if download.cachedRecord == nil {
+            readSlice(of: download, session)
+        } else {
+            writePiece(of: download, bufferedMax: download.pieceBytes, session)
+        }
+    }
+
+    private func writePiece(of download: Download, bufferedMax: Int, _ session: SessionHandle) {
+        guard let bytes = download.cachedBytes else { return }
+        output.settle(session)
+        output.stopWatching(session)
+        download.advance(
+            by: port.fillGap(session.pointee.connection, bytes, bufferedMax: bufferedMax))
+        port.watchOutput(session.pointee.connection)
+        if download.isComplete { endDownload(session) }
+    }
+
+    private func endDownload(_ session: SessionHandle) {
+        guard session.pointee.stored?.download.take() != nil else { return }
+        output.memory.charge(-Download.smallPieceBytes, to: session.pointee.tenant)
+    }
+
+    /// Called when the connection closes. A client that has kept up still gets its DISCONNECT.
+    func abandonDownload(_ session: SessionHandle) {
+        guard let download = session.pointee.stored?.download, download.position > 0 else { return }
+        if download.cachedRecord.map({ Download.isCheap($0.block) }) == false {
+            writePiece(of: download, bufferedMax: WorkerLimits.outputHighWatermark, session)
+        }
+        endDownload(session)
+    }
+
+    /// Drops the caches of the downloads that wait for their clients.
+    func reviewDownloads() {
+        downloads = downloads.filter { download in
+            if let session = find(download.session) {
+                review(download, session)
+            } else {
+                download.cancel()
+            }
+            download.isListed = download.cachedRecord != nil
+            return download.isListed
+        }
+    }
+
+    private func review(_ download: Download, _ session: SessionHandle) {
+        let isFull = output.memory.isFull(session.pointee.tenant)
+        // A message that leaves its queue cannot be read again.
+        guard isFull || session.pointee.stored?.limits.policy != .dropOldest else { return }
+        output.settle(session)
+        guard download.position == 0 || port.stalledOutputBytes(session.pointee.connection) != nil
+        else { return }
+        download.recordIdle(isMemoryFull: isFull)
+    }
+
+    // MARK: Reading
+
+    func readSlice(of download: Download, _ session: SessionHandle) {
+        guard !download.isReading, storageReads.begin(download.size, session, now: now) else {
+            return
+        }
+        let (name, part) = (sessionName(session), download.nextRead)
+        let query: InboxQuery =
+            sendBuffer.versions.active >= .definitions
+            ? .slice(
+                name, sequence: download.sequence, offset: UInt32(part.lowerBound),
+                count: UInt32(part.count))
+            : .records(name, from: download.sequence, limit: 1)
+        download.isReading = true
+        if !sendQuery(.inbox, InboxKeys.routingKey(name), .slice(download), query.encoded) {
+            sliceRead(download, [])
+        }
+    }
+
+    func sliceRead(_ download: Download, _ response: [UInt8]) {
+        guard let session = find(download.session) else { return }
+        storageReads.end(session)
+        let page = RecordsResponse.decode(response)
+        guard page != nil || InboxResult.status(of: response) == .noSession else {
+            return retryLater(.slice(download))
+        }
+        guard let (sequence, bytes) = page?.entries.first, sequence == download.sequence else {
+            return messageLeftQueue(download, session)
+        }
+        let rest = bytes.count == download.size ? bytes[download.nextRead] : bytes[...]
+        let slice = HeldRecord(rest.withUnsafeBytes { SharedBlock.copy(of: $0) })
+        output.memory.charge(slice.block, to: session.pointee.tenant)
+        download.keep(slice)
+        list(download)
+        resume(download)
+    }
+
+    func resume(_ download: Download) {
+        download.isReading = false
+        withSession(download.session) { resumeStoredOutput($0) }
+    }
+
+    /// The queue has counted the message as dropped. A packet that has begun cannot be ended.
+    private func messageLeftQueue(_ download: Download, _ session: SessionHandle) {
+        guard download.position > 0 else {
+            session.pointee.stored?.removeFirstWaiting()
+            finishStored(download.sequence, size: download.size, session)
+            return resume(download)
+        }
+        let cause = EventCause("a message was removed from the queue while it was being sent")
+        closeConnection(session, .disconnect(.serverBusy(reason: cause.text)), because: cause)
+    }
+
+    /// Continues whatever a persistent session's output has waited for.
+    func resumeStoredOutput(_ session: SessionHandle) {
+        guard session.pointee.phase == .live, let stored = session.pointee.stored else { return }
+        if let download = stored.download { return continueDownload(download, session) }
+        sendQueued(session)
+        if session.pointee.phase == .live { renewCredit(stored, session) }
+    }
+}
