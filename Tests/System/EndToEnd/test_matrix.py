@@ -16,6 +16,7 @@ from harness import wait_until
 from matrix_entrances import USER, Probe, Will, entrances
 from matrix_receivers import Sink, Subscriber, receivers
 from matrix_tenant import Tenant
+from mqtt_client import Message
 
 CHECKS = {"publish rules", "read rules", "prefix rules", "order across topics", "expiry", "remaining expiry", "waiting",
           "full queue", "queue limit", "counted drops", "counted expiry", "why"}
@@ -159,6 +160,16 @@ class Rounds:
             with self.cell("order", entrance, receiver):
                 self.assertEqual(received, sent)
         self.check_drops()
+
+    def test_a_new_subscriber_gets_what_follows_its_suback_in_order(self):
+        """The search for retained messages finds some that are committed, but still wait behind earlier ones."""
+        self.open_tenant("new-subscriber")
+        for number in range(6):
+            reader = self.tenant.connect(f"reader-{number}", clean=number % 2 == 0)
+            burst = [Message(f"{number}/{index}", "x", 1, index % 3 == 2, {}) for index in range(60)]
+            reader.subscribe(f"{number}/#")
+            self.operator.publish_all(burst)
+            self.assertEqual([reader.receive().topic for _ in burst], [message.topic for message in burst])
 
     def test_a_message_has_true_stamps_and_keeps_its_expiry(self):
         self.start("stamps")

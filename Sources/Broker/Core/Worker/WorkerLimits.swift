@@ -67,6 +67,8 @@ package enum WorkerLimits {
     /// round trip between nodes, and can still be fanned out in one turn.
     package static let lineMax = 4_096
     package static let lineBytesMax = 4 << 20
+    /// How long a new subscription waits for a retained message that is still in its line.
+    package static let liveCopyMilliseconds: UInt64 = 1_000
     /// How long a publish waits for this node to regain its route lease.
     package static let unleasedTimeMax = Duration.seconds(10)
     /// The maximum number of control operations (claims, routes, attaches) that wait for a

@@ -10,6 +10,8 @@ final class ReplayTask {
     let maximumQoS: QoS
     let isWildcard: Bool
     let subscriptionID: UInt32
+    /// The message time of the SUBACK.
+    private let startedAt: WallTime
     /// The position of the next page. A wildcard filter queries every range in turn. An exact
     /// filter queries only the range of its topic.
     var position = RetainPosition()
@@ -39,8 +41,10 @@ final class ReplayTask {
     var holder: SubscribeTask?
 
     init(
-        session: SessionRef, filter: [UInt8], maximumQoS: QoS, subscriptionID: UInt32, left: Int
+        session: SessionRef, filter: [UInt8], maximumQoS: QoS, subscriptionID: UInt32, left: Int,
+        now: WallTime
     ) {
+        startedAt = now
         self.session = session
         self.filter = filter
         self.maximumQoS = maximumQoS
@@ -74,6 +78,13 @@ final class ReplayTask {
         }
         snapshots.append((key, version))
         return version
+    }
+
+    /// Whether a message from that time came after the SUBACK, and its live copy may be on its way.
+    /// Clocks differ between nodes, so this is a reason to wait for the copy, not to rely on it.
+    func expectsLiveCopy(from time: WallTime, now: WallTime) -> Bool {
+        let distance = max(time, now).milliseconds - min(time, now).milliseconds
+        return time >= startedAt && now > startedAt && distance < WorkerLimits.liveCopyMilliseconds
     }
 
     /// Starts querying the versions of the remaining ranges, which must be known before the replay

@@ -33,7 +33,8 @@ extension Worker {
         let task = ReplayTask(
             session: session.ref, filter: SharedName(entry.filter)?.filter ?? entry.filter,
             maximumQoS: entry.grantedQoS,
-            subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax)
+            subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax,
+            now: messageTime)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
                 tenant: tenants.name(of: session.pointee.tenant), topic: task.filter)
@@ -188,6 +189,9 @@ extension Worker {
         else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
+        if task.expectsLiveCopy(from: RetainMachine.moment(of: snapshot), now: messageTime) {
+            return queryPage(task, room, session)
+        }
         var page = ReplayPage()
         let visitsBefore = machine.metrics.walkVisits
         let end = machine.walk(
@@ -308,6 +312,13 @@ extension Worker {
             return
         }
         let snapshot = task.snapshot(response.lastVersion)
+        if awaitsLiveCopy(in: response, result, through: snapshot, task, session),
+            operations.hasRoomForOptionalRetry, isRetried(.replay(task))
+        {
+            // While a page counts as in flight, every live copy is recorded.
+            replays.beginPage(of: task, messagesMax: 1)
+            return resumeQueuedReplays(session)
+        }
         for item in response.items where item.version <= snapshot {
             task.sent += 1
             result.withUnsafeBytes {
@@ -326,6 +337,25 @@ extension Worker {
         continueReplay(
             task, at: response.hasMore ? response.cursor : nil, rangeEnd: response.rangeEnd, session
         )
+    }
+
+    /// A commit runs ahead of its `PublishLine`. Replaying such a message would let it overtake its
+    /// publisher's earlier ones, so the page is read again later.
+    private func awaitsLiveCopy(
+        in response: RetainResponse, _ result: RawSpan, through snapshot: UInt64,
+        _ task: ReplayTask, _ session: SessionHandle
+    ) -> Bool {
+        result.withUnsafeBytes { bytes in
+            response.items.contains { item in
+                let record = UnsafeRawBufferPointer(rebasing: bytes[item.record.range])
+                let message = Message(record: record, tenant: session.pointee.tenant)
+                guard item.version <= snapshot,
+                    task.expectsLiveCopy(from: message.publishedAt, now: messageTime)
+                else { return false }
+                let topic = hash.hash(message.topicName)
+                return replays.liveCopy(topicHash: topic, session)?.version ?? 0 < item.version
+            }
+        }
     }
 
     /// Continues after a page with the next page of the same range, or else with the next range if
@@ -397,6 +427,8 @@ extension Worker {
         guard !task.isCancelled, let session = find(task.session),
             session.pointee.phase == .live
         else { return }
+        replays.endPage(of: task)
+        defer { resumeQueuedReplays(session) }
         guard client.canRetryQuery else { return replayFailed(task, session) }
         task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
     }
