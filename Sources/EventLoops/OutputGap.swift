@@ -36,8 +36,8 @@ extension EventLoop {
         return record.pointee.outputCount == 0 && record.pointee.flags.contains(.hasGap)
     }
 
-    /// Supplies the gap's next bytes, and returns how many were taken: those that the kernel accepts
-    /// at once, and up to `bufferedMax` more.
+    /// Supplies the gap's next bytes, and returns how many were taken: those that the kernel
+    /// accepts at once, and up to `bufferedMax` more.
     package func fillGap(
         _ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer, bufferedMax: Int
     ) -> Int {

@@ -21,7 +21,7 @@ extension InboxMachine {
             && !session.pointee.limits.displacesMessages
     }
 
-    /// Parks a queue if nothing needs its index. If it returns true, the caller stores the counters.
+    /// Parks a queue if nothing needs its index. After true, the caller stores the counters.
     @discardableResult
     func park(_ index: Int32) -> Bool {
         let session = sessions[index]

@@ -58,7 +58,7 @@ final class PagedEntries {
         }
     }
 
-    /// All that `init(parked:lastBlock:)` needs besides the sequences, or nil if that is not enough.
+    /// What restores these entries besides their sequences, or nil if that needs more.
     var parkedSum: PagedBlock.Sum? {
         isParked && loading == .idle && recent.isEmpty && sharedBodies.isEmpty && newBlocks.isEmpty
             ? lastBlock.sum : nil

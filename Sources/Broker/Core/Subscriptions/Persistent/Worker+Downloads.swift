@@ -6,8 +6,8 @@ import Policy
 
 /// Sends the large messages of persistent sessions in slices. See `Download`.
 ///
-/// The packet's header is written as usual, and its payload fills a gap in the output. The session's
-/// later entries wait meanwhile.
+/// The packet's header is written as usual, and its payload fills a gap in the output. The
+/// session's later entries wait meanwhile.
 extension Worker {
     /// Returns nil if the entry is sent in one piece: it is small, widely shared, not kept in the
     /// queue, or its client has just acknowledged as much.

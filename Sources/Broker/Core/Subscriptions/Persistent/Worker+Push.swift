@@ -38,7 +38,7 @@ extension Worker {
 
     /// The total that the leader may push. It bounds the unacknowledged bytes, and keeps those in
     /// this node's memory within what the client has recently read.
-    private func bytesToGrant(_ stored: StoredState, _ session: SessionHandle) -> Int {
+    func bytesToGrant(_ stored: StoredState, _ session: SessionHandle) -> Int {
         let open = stored.bytesPushed - stored.bytesFinished
         let held = open <= 0 ? 0 : min(stored.unwrittenBytes + output.unsentCount(session), open)
         let heldMax = max(session.pointee.windows.pacer.windowBytes(at: now), Download.heldBytesMax)

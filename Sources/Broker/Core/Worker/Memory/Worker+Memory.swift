@@ -48,13 +48,13 @@ extension Worker {
     /// Whether a persistent session may be granted more credit now. If not, it is resumed later.
     @inline(__always)
     func mayReadQueue(_ stored: StoredState, _ session: SessionHandle) -> Bool {
-        stored.bytesPushed < stored.bytesGranted || beginRead(stored, session)
+        stored.cursor + 1 >= stored.firstLive || beginRead(stored, session)
     }
 
     /// A client that has proven fast is not paced, and neither is a backlog that a socket takes.
     private func beginRead(_ stored: StoredState, _ session: SessionHandle) -> Bool {
         let backlog = stored.unreadBytes
-        guard backlog >= StorageReads.bytesMin, !stored.isDownloading, !stored.hasWaiting,
+        guard backlog >= StorageReads.bytesMin, startsRead(stored, session),
             session.pointee.windows.pacer.windowBytes(at: now) <= Download.heldBytesMax
         else { return true }
         if stored.messagesGranted == 0, backlog > StorageReads.socketBytes, waitsForMemory(session)
@@ -63,6 +63,15 @@ extension Worker {
         }
         let page = max(Download.heldBytesMax, backlog / max(stored.depthEstimate.messages, 1))
         return storageReads.begin(min(backlog, page), session, now: now)
+    }
+
+    /// Whether more credit would make the leader push at once. Only a push ends a paced read.
+    private func startsRead(_ stored: StoredState, _ session: SessionHandle) -> Bool {
+        (stored.bytesPushed >= stored.bytesGranted
+            || stored.messagesPushed >= stored.messagesGranted)
+            && stored.messagesPushed < stored.messagesFinished
+                + session.pointee.creditMessages(tenants)
+            && stored.bytesPushed < bytesToGrant(stored, session)
     }
 
     func waitsForMemory(_ session: SessionHandle) -> Bool {
