@@ -262,6 +262,7 @@ package final class Worker {
         reviewInputGates()
         if storageReads.hasWaiters { resumeStorageReads() }
         let isReplaying = replays.hasWaitingForTurn && advanceReplays()
+        if replays.hasChanges { keepChangedReplays() }
         streams?.advance()
         flushAcknowledgements()
         sendDeliveryDone()

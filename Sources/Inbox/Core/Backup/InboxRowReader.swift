@@ -101,6 +101,8 @@ package struct InboxRowReader {
         // The client has probably released this packet ID since the backup. Its next message with
         // the same ID would be acknowledged as a duplicate and lost.
         case .inbound: return .obsolete
+        // Their positions refer to the old ranges.
+        case .unfinishedReplays: return .obsolete
         case .streamHead: return readStreamHead(&value)
         case .streamMessage: return key.u64() >= firstOffset ? .streamMessage : .other
         case .delayed: return .delayedMessage

@@ -33,10 +33,12 @@ package enum InboxCommand: Equatable, Sendable {
     indirect case declareGroup(SessionName, GroupDeclaration)
     indirect case delay(DelayCommand)
     case cancelDelayed(SessionName, [DelayedID])
-    /// These two exist from `ClusterVersion.definitions`.
+    /// These exist from `ClusterVersion.definitions`.
     case audit(AuditCommand)
     /// Tells the readers of a partition that its messages before a wall time are lost.
     case markStreamLoss(SessionName, until: WallTime)
+    /// Replaces all unfinished replays of a session.
+    case keepReplays(SessionName, OwnerEpoch, [UnfinishedReplay])
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -44,7 +46,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
-        case audit, markStreamLoss
+        case audit, markStreamLoss, keepReplays
     }
 
     var kind: Kind {
@@ -77,6 +79,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .cancelDelayed: .cancelDelayed
         case .audit: .audit
         case .markStreamLoss: .markStreamLoss
+        case .keepReplays: .keepReplays
         }
     }
 
@@ -123,6 +126,10 @@ package enum InboxCommand: Equatable, Sendable {
         case .markStreamLoss(let partition, let wall):
             partition.encode(into: &writer)
             writer.append(bigEndian: wall.milliseconds)
+        case .keepReplays(let session, let epoch, let replays):
+            session.encode(into: &writer)
+            writer.append(bigEndian: epoch.rawValue)
+            replays.encode(into: &writer)
         case .cancelDelayed(let shard, let ids):
             shard.encode(into: &writer)
             writer.append(list16: ids) { $1.encode(into: &$0) }
@@ -172,6 +179,9 @@ package enum InboxCommand: Equatable, Sendable {
                     GroupDeclaration(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
+            case .keepReplays:
+                .keepReplays(
+                    SessionName(&fields), OwnerEpoch(fields.u64()), [UnfinishedReplay](&fields))
             case .markStreamLoss:
                 .markStreamLoss(SessionName(&fields), until: WallTime(milliseconds: fields.u64()))
             case .cancelDelayed:

@@ -59,6 +59,7 @@ package struct AttachResult: Equatable, Sendable {
     /// by page.
     package var hasMoreSubscriptions = false
     package var subscriptions: [StoredSubscription] = []
+    package var unfinishedReplays: [UnfinishedReplay] = []
 
     package init() {}
 
@@ -79,6 +80,7 @@ package struct AttachResult: Equatable, Sendable {
             result.discardedSubscriptions = fields.u32()
             result.inboundPacketIDs = fields.list16 { $0.u16() }
             result.subscriptions = fields.list16 { StoredSubscription(&$0) }
+            if fields.remaining > 0 { result.unfinishedReplays = [UnfinishedReplay](&fields) }
             return result
         }
     }
@@ -94,6 +96,7 @@ package struct AttachResult: Equatable, Sendable {
         writer.append(bigEndian: discardedSubscriptions)
         writer.append(list16: inboundPacketIDs) { $0.append(bigEndian: $1) }
         writer.append(list16: subscriptions) { $1.encode(into: &$0) }
+        if !unfinishedReplays.isEmpty { unfinishedReplays.encode(into: &writer) }
     }
 }
 

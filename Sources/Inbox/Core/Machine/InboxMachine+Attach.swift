@@ -49,7 +49,10 @@ extension InboxMachine {
             demoteToResidue(index, command, output)
             index = -1
         }
-        if index >= 0 { describe(index, &result) }
+        if index >= 0 {
+            describe(index, &result)
+            result.unfinishedReplays = resumeUnfinishedReplays(of: index, output)
+        }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
     }
@@ -225,6 +228,7 @@ extension InboxMachine {
         }
         removeAllSubscriptions(index, output)
         removeReplays(index, output)
+        setUnfinished([], of: index, output)
         let dropped = removeQueue(index, output)
         reportDropped(index, reason, dropped, output)
         removeInboundAndSources(index, output)

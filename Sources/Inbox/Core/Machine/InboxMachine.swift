@@ -167,6 +167,7 @@ package final class InboxMachine: RangeMachine {
             declareGroup(group, declaration, position, output)
         case .delay(let command): delay(command, position, output)
         case .cancelDelayed(let shard, let ids): cancelDelayed(shard, ids, output)
+        case .keepReplays(let name, let epoch, let replays): keep(replays, of: name, epoch, output)
         case .audit(let command): audit(command, output)
         case .markStreamLoss(let name, let wall): markStreamLoss(name, until: wall, output)
         }

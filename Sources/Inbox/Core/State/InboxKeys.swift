@@ -55,6 +55,7 @@ package enum InboxKeys {
         case declaration = 18
         /// Suffix: due at u64, number u64. The will row with that number has the message.
         case delayed = 19
+        case unfinishedReplays = 20
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.

@@ -106,6 +106,7 @@ final class SessionExtras {
     var delayed: DelayedIndex?
     /// In no particular order.
     var replays: [StoredReplay] = []
+    var unfinishedReplays: [UnfinishedReplay] = []
 
     /// Leader only: outbox entries up to this sequence number have been sent for fan-out. 0 if none
     /// have.
@@ -127,7 +128,7 @@ final class SessionExtras {
     var isEmpty: Bool {
         will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
             && idempotency.isEmpty && discarded == nil && stream == nil
-            && replays.isEmpty && delayed == nil
+            && replays.isEmpty && unfinishedReplays.isEmpty && delayed == nil
     }
 
     /// When the next delayed message enters the outbox, unless that is full.

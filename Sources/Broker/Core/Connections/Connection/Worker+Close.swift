@@ -180,6 +180,7 @@ extension Worker {
         if !largePackets.isEmpty { largePackets.remove(session.ref) }
         cleanBackpressure.endDelays(session, &timers)
         leaveGroups(session)
+        suspendReplays(session)
         replays.remove(session)
         streams?.remove(session.ref)
         for slot in session.pointee.filters.array { dropFilter(slot, session) }

@@ -82,6 +82,7 @@ extension Worker {
         grantCredit(session, restarts: true)
         restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
+        resume(result.unfinishedReplays, session)
         if result.hasReplays { streamReaders().restore(session) }
     }
 }

@@ -28,6 +28,9 @@ struct ReplayTable {
     private var local = TenantRotation<ReplayTask>()
     /// The pages that other workers are searching for, and the replays that wait to ask.
     var queries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
+    /// The sessions whose `UnfinishedReplay`s must be written at the end of the turn.
+    private var changed: [SessionRef] = []
+    private var changedSet: Set<SessionRef> = []
     var sizes = PageSizes()
     var shared = SharedReplays()
 
@@ -39,6 +42,7 @@ struct ReplayTable {
     }
 
     mutating func finish(_ task: ReplayTask, _ session: SessionHandle) {
+        if task.isKept { recordChange(of: task.session) }
         guard var entry = entries.removeValue(forKey: session.pointee.generation) else { return }
         entry.active.removeAll { $0 === task }
         keepIfNeeded(entry, session)
@@ -52,6 +56,7 @@ struct ReplayTable {
         let cancelled = entry.active.filter { filters.contains($0.filter) }
         for task in cancelled {
             task.isCancelled = true
+            if task.isKept { recordChange(of: task.session) }
             entry.requestedCount -= task.asked
         }
         entry.active.removeAll(where: \.isCancelled)
@@ -82,6 +87,25 @@ struct ReplayTable {
         } else {
             entries[session.pointee.generation] = entry
         }
+    }
+
+    // MARK: Persistent sessions
+
+    func active(_ session: SessionHandle) -> [ReplayTask] {
+        entries[session.pointee.generation]?.active ?? []
+    }
+
+    var hasChanges: Bool { !changed.isEmpty }
+
+    func hasChange(of session: SessionRef) -> Bool { hasChanges && changedSet.contains(session) }
+
+    mutating func recordChange(of session: SessionRef) {
+        if changedSet.insert(session).inserted { changed.append(session) }
+    }
+
+    mutating func takeChanges() -> [SessionRef] {
+        changedSet = []
+        return exchange(&changed, with: [])
     }
 
     // MARK: Flow control

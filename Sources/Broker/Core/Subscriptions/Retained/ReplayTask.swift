@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 import Retain
@@ -31,6 +32,10 @@ final class ReplayTask {
     var isFailing = false
     private var hasAllVersions = false
     var hasEnded = false
+    /// Whether the subscription has the prefix `$exclusive/`, which `filter` lacks.
+    var isExclusive = false
+    /// Whether the session's inbox has it as an `UnfinishedReplay`.
+    var isKept = false
     /// Set when the filter is unsubscribed or subscribed to again. This replay then sends nothing
     /// more.
     var isCancelled = false
@@ -101,6 +106,50 @@ final class ReplayTask {
         snapshots.append((key, version))
         survey = next
         hasAllVersions = next == nil
+    }
+}
+
+/// ```
+///   progress: QoS u8 | subscription ID u32 | left u32 | has all versions u8 | position s32
+///             then for each known range: key s32 | version u64
+/// ```
+extension ReplayTask {
+    var unfinished: UnfinishedReplay {
+        var writer = ByteWriter(capacity: 64)
+        writer.append(maximumQoS.rawValue)
+        writer.append(bigEndian: subscriptionID)
+        writer.append(bigEndian: UInt32(clamping: left))
+        writer.append(UInt8(hasAllVersions ? 1 : 0))
+        position.encoded.withRawSpan { writer.append(lengthPrefixed32: $0) }
+        for (key, version) in snapshots {
+            key.withRawSpan { writer.append(lengthPrefixed32: $0) }
+            writer.append(bigEndian: version)
+        }
+        return UnfinishedReplay(
+            filter: (isExclusive ? Array("$exclusive/".utf8) : []) + filter, progress: writer.array)
+    }
+
+    convenience init(_ replay: UnfinishedReplay, session: SessionRef, now: WallTime)
+        throws(ByteShortage)
+    {
+        let progress = replay.progress
+        let bytes = progress.span.bytes
+        var reader = ByteReader(bytes)
+        self.init(
+            session: session, filter: SharedName(replay.filter)?.filter ?? replay.filter,
+            maximumQoS: QoS(rawValue: try reader.readUInt8(bytes)) ?? .atLeastOnce,
+            subscriptionID: try reader.readUInt32(bytes), left: Int(try reader.readUInt32(bytes)),
+            now: now)
+        isExclusive = filter != replay.filter
+        isKept = true
+        hasAllVersions = try reader.readUInt8(bytes) != 0
+        position =
+            RetainPosition(bytes.extracting(try reader.takeLengthPrefixed32(bytes).range))
+            ?? position
+        while !reader.isAtEnd {
+            let key = bytes.array(try reader.takeLengthPrefixed32(bytes))
+            snapshots.append((key, try reader.readUInt64(bytes)))
+        }
     }
 }
 

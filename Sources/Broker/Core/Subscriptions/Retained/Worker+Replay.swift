@@ -40,6 +40,7 @@ extension Worker {
                 tenant: tenants.name(of: session.pointee.tenant), topic: task.filter)
             task.position = RetainPosition(key: key)
         }
+        task.isExclusive = task.filter.count != entry.filter.count
         task.holder = holder
         holder.replaying += 1
         replays.start(task, session)
@@ -90,7 +91,7 @@ extension Worker {
 
     /// Requests the next page, or waits. The replay waits until the client has consumed its pending
     /// messages, or for pages in flight that may use all the capacity.
-    private func requestNextPage(_ task: ReplayTask, _ session: SessionHandle) {
+    func requestNextPage(_ task: ReplayTask, _ session: SessionHandle) {
         let room = replayRoom(session)
         guard room > 0, !waitsForMemory(task, session) else {
             if task.beginVersionScan() {
@@ -242,6 +243,7 @@ extension Worker {
     /// Suspends the replay until the client has consumed some messages.
     private func wait(_ task: ReplayTask, _ session: SessionHandle) {
         replays.waitForClient(task)
+        keepLater(task, session)
         settle(task, session)
     }
 
@@ -407,6 +409,7 @@ extension Worker {
 
     /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
     private func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
+        keepLater(task, session)
         if !operations.hasRoomForOptionalRetry || !isRetried(.replay(task)) {
             replays.finish(task, session)
         }

@@ -1,0 +1,77 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Lets a replay outlive the connection of its persistent session, which does not subscribe again.
+///
+/// The inbox learns of a replay when that first has to wait, and of its position when the
+/// connection ends. After a crash, the replay continues from the last stored position.
+extension Worker {
+    private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
+        session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
+            && sendBuffer.versions.active >= .definitions
+    }
+
+    func keepLater(_ task: ReplayTask, _ session: SessionHandle) {
+        guard !task.isKept, outlivesConnection(task, session) else { return }
+        task.isKept = true
+        replays.recordChange(of: task.session)
+    }
+
+    /// Called at the end of a turn.
+    func keepChangedReplays() {
+        for ref in replays.takeChanges() { withSession(ref) { _ = keepReplays($0) } }
+    }
+
+    /// Called when a connection closes.
+    func suspendReplays(_ session: SessionHandle) {
+        guard session.pointee.flags.contains(.replays) || replays.hasChange(of: session.ref) else {
+            return
+        }
+        let tasks = replays.active(session).filter { outlivesConnection($0, session) }
+        guard !tasks.isEmpty || replays.hasChange(of: session.ref) else { return }
+        for task in tasks { task.isKept = true }
+        for task in keepReplays(session) {
+            let reason = DropReason.sessionClosed
+            countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {
+                record(session) {
+                    .retain(
+                        .matchRetainError(
+                            filter: String(decoding: task.filter, as: UTF8.self),
+                            reason: reason.name))
+                }
+            }
+        }
+    }
+
+    /// Returns the replays that could not be stored.
+    private func keepReplays(_ session: SessionHandle) -> ArraySlice<ReplayTask> {
+        let tasks = replays.active(session).filter(\.isKept)
+        var kept: [UnfinishedReplay] = []
+        var room = UnfinishedReplay.bytesMax
+        for replay in tasks.lazy.map(\.unfinished) {
+            room -= replay.byteCount
+            guard room >= 0 else { break }
+            kept.append(replay)
+        }
+        let name = sessionName(session)
+        let command = InboxCommand.keepReplays(name, session.pointee.ownerEpoch, kept)
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(name), .responseIgnored, command.encode)
+        if !isAccepted { replays.recordChange(of: session.ref) }
+        return tasks.dropFirst(isAccepted ? kept.count : 0)
+    }
+
+    func resume(_ unfinished: [UnfinishedReplay], _ session: SessionHandle) {
+        for replay in unfinished where session.pointee.phase == .live {
+            guard let task = try? ReplayTask(replay, session: session.ref, now: messageTime) else {
+                metrics.damagedFrames &+= 1
+                continue
+            }
+            replays.start(task, session)
+            requestNextPage(task, session)
+        }
+    }
+}
