@@ -25,6 +25,9 @@ package struct BlockArena: ~Copyable {
     @usableFromInline var chunks: UnsafeMutablePointer<UnsafeMutableRawPointer>
     var chunkCount = 0
     var chunkCapacity = 8
+    /// The chunks whose memory has been returned. Each has a stub that holds the next one's number.
+    private var vacantCount: Int32 = 0
+    private var vacantHead: Int32 = 0
     /// The unused part of the newest chunk, in units from the start of the first chunk.
     var freshNext = 0
     var freshEnd = 0
@@ -47,11 +50,11 @@ package struct BlockArena: ~Copyable {
     }
 
     /// The allocated size in bytes, including free blocks.
-    package var byteCount: Int { chunkCount * Self.blockBytesMax }
+    package var byteCount: Int { (chunkCount - Int(vacantCount)) * Self.blockBytesMax }
 
     /// The allocated bytes that have ever been used, and that the kernel has therefore backed with
     /// memory.
-    package var touchedBytes: Int { (freshNext - (freshEnd - chunkCount * Self.chunkUnits)) * 8 }
+    package var touchedBytes: Int { byteCount - (freshEnd - freshNext) * 8 }
 
     /// The block's address, which is stable until the block is freed.
     @inlinable
@@ -150,6 +153,7 @@ package struct BlockArena: ~Copyable {
 
     private mutating func addChunk() {
         pushFree(UInt32(freshNext), units: freshEnd - freshNext)
+        if vacantCount > 0 { return reuseVacantChunk() }
         if chunkCount == chunkCapacity {
             let larger = UnsafeMutablePointer<UnsafeMutableRawPointer>.allocate(
                 capacity: chunkCapacity * 2)
@@ -164,6 +168,42 @@ package struct BlockArena: ~Copyable {
         freshNext = chunkCount << Self.chunkShift + (chunkCount == 0 ? 1 : 0)
         chunkCount += 1
         freshEnd = chunkCount << Self.chunkShift
+    }
+
+    /// Returns the memory of the chunks without a live block. Visits every free block.
+    package mutating func releaseEmptyChunks() {
+        var freeUnits = [Int](repeating: 0, count: chunkCount)
+        var lists = [[UInt32]](repeating: [], count: Self.classCount)
+        for index in lists.indices {
+            let units = index < Self.exactClasses ? index + 1 : 1 << (index - Self.exactClasses + 8)
+            while freeHeads[index] != 0 {
+                let handle = popFree(index)
+                freeUnits[Int(handle) >> Self.chunkShift] += units
+                lists[index].append(handle)
+            }
+        }
+        for (index, handles) in lists.enumerated() {
+            for handle in handles.reversed()
+            where freeUnits[Int(handle) >> Self.chunkShift] < Self.chunkUnits {
+                link(handle, index)
+            }
+        }
+        for chunk in freeUnits.indices where freeUnits[chunk] == Self.chunkUnits {
+            chunks[chunk].deallocate()
+            chunks[chunk] = .allocate(byteCount: MemoryLayout<Int32>.size, alignment: 4)
+            chunks[chunk].storeBytes(of: exchange(&vacantHead, with: Int32(chunk)), as: Int32.self)
+            vacantCount += 1
+        }
+    }
+
+    private mutating func reuseVacantChunk() {
+        let chunk = Int(vacantHead)
+        vacantHead = chunks[chunk].load(as: Int32.self)
+        vacantCount -= 1
+        chunks[chunk].deallocate()
+        chunks[chunk] = .allocate(byteCount: Self.blockBytesMax, alignment: 16)
+        freshNext = chunk << Self.chunkShift
+        freshEnd = freshNext + Self.chunkUnits
     }
 }
 

@@ -356,6 +356,10 @@ package final class DistMachine: RangeMachine, CachedMachine {
         // Patches are sent to this node's workers regardless of which replica is the leader.
     }
 
+    package func releaseIdleMemory() {
+        if !table.isBeingSplit { table.arena.releaseEmptyChunks() }
+    }
+
     package var isWhole: Bool { split == nil }
 
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {

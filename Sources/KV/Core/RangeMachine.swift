@@ -94,6 +94,9 @@ package protocol RangeMachine: AnyObject {
     /// the replica is removed from its worker or replaced. Nothing is applied afterwards.
     func releaseUsage()
 
+    /// Returns the memory that deleted state has left unused. Takes time in proportion to it.
+    func releaseIdleMemory()
+
     /// The usage that the machine has counted in the `UsageLedger`, to report to nodes without a
     /// replica.
     var holdings: [UsageLedger.Holding] { get }
@@ -173,6 +176,7 @@ extension RangeMachine {
     package func notifyLoops(_ output: MachineOutput) {}
     /// Does nothing by default, for machines that count no usage.
     package func releaseUsage() {}
+    package func releaseIdleMemory() {}
     package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
 

@@ -285,6 +285,10 @@ package final class RetainMachine: RangeMachine {
         return holdings
     }
 
+    package func releaseIdleMemory() {
+        if !isBeingSplit { index.arena.releaseEmptyChunks() }
+    }
+
     package func releaseUsage() {
         for case let tenant? in index.tenants {
             count(tenant.name, topics: -tenant.chargedTopics, bytes: -tenant.chargedBytes)

@@ -213,6 +213,12 @@ extension InboxMachine {
         line.amounts.storedBytes += change * InboxLimits.sessionBytes
     }
 
+    package func releaseIdleMemory() {
+        sessions.releaseEmptyChunks()
+        connections.releaseEmptyChunks()
+        packed.releaseEmptyChunks()
+    }
+
     package func releaseUsage() {
         bodies.releaseUsage()
         for counts in tenantCounts { counts.line.amounts = .zero }

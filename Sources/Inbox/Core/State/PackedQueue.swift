@@ -42,6 +42,8 @@ struct PackedQueues: ~Copyable {
         cells.remove(Self.flipped(exchange(&session.pointee.connection, with: -1)))
     }
 
+    mutating func releaseEmptyChunks() { cells.releaseEmptyChunks() }
+
     mutating func addCandidate(_ parts: SessionParts) { candidates.append(parts) }
     mutating func nextCandidate() -> SessionParts? { candidates.popLast() }
 }

@@ -254,6 +254,8 @@ struct SessionTable: ~Copyable {
     /// The first bucket at or after `start` that has a record.
     func firstOccupiedBucket(from start: Int) -> Int? { heads.firstOccupied(from: start) }
 
+    mutating func releaseEmptyChunks() { slab.releaseEmptyChunks() }
+
     /// Frees the memory of the buckets that a split has emptied.
     mutating func freeEmptyBuckets() { heads.freeEmptyPages() }
 }
