@@ -119,7 +119,9 @@ package struct StreamSearch {
         for number in lanes.indices {
             while lanes[number].page.isEmpty, !lanes[number].span.isEmpty {
                 guard EventLoop.clock < deadline else { return nil }
-                try fill(number)
+                try SearchTurns.shared.take(for: partitions.record.tenant) {
+                    () throws(QueueError) in try fill(number)
+                }
             }
             guard let time = lanes[number].page.first?.message.time else { continue }
             if best.map({ query.isNewestFirst ? time >= $0.time : time < $0.time }) ?? true {
