@@ -1,4 +1,5 @@
 import CLinux
+import Glibc
 
 /// Access for a handler that tunes its own connections.
 extension EventLoop {

@@ -104,6 +104,9 @@ struct MetricsPage {
         add(.quotaUsed, used)
         add(.quotaLimit, limits)
         add(.tenantBuffered, tenants.map { ([$0.name], $0.bufferedBytes) })
+        add(.tenantMemory, tenants.map { ([$0.name], $0.memoryBytes) })
+        add(.tenantDisk, tenants.map { ([$0.name], $0.diskBytes) })
+        add(.tenantDelayed, tenants.map { ([$0.name], $0.delayedBytes) })
     }
 
     // MARK: The format

@@ -32,7 +32,9 @@ struct NodeMetrics: Sendable {
             merged.add(tenant)
             merged.connections = connections
             merged.quotas = tenant.quotas
-            merged.bufferedBytes = tenant.bufferedBytes
+            for gauge in MetricsSnapshot.Tenant.gauges {
+                merged[keyPath: gauge] = tenant[keyPath: gauge]
+            }
             tenants[tenant.name] = merged
         }
         return tenants.values.sorted { $0.name < $1.name }

@@ -66,7 +66,12 @@ package final class DistMachine: RangeMachine, CachedMachine {
     private var split: (move: RouteMove, upper: DistMachine)?
     package private(set) var metrics = DistMetrics()
 
-    package init(_ options: DistMachineOptions) {
+    private let charges: MemoryCharges
+
+    package init(
+        _ options: DistMachineOptions, charges: MemoryCharges = MemoryCharges(UsageLedger())
+    ) {
+        self.charges = charges
         self.options = options
         table = RouteTable(seed: options.seed)
         applied = Array(repeating: 0, count: options.workers.count)
@@ -195,12 +200,14 @@ package final class DistMachine: RangeMachine, CachedMachine {
         let value = RawSpan(_unsafeBytes: valueWriter.bytes)
         if isNew {
             output.writes.insert(key: key, value: value)
+            charges.add(item.memoryBytes, to: item.tenant)
         } else {
             output.writes.put(key: key, value: value)
         }
     }
 
     private func delete(_ item: RouteItem, _ writes: inout WriteBatch) {
+        charges.add(-item.memoryBytes, to: item.tenant)
         writeKey(item)
         writes.delete(key: RawSpan(_unsafeBytes: keyWriter.bytes))
     }
@@ -240,7 +247,10 @@ package final class DistMachine: RangeMachine, CachedMachine {
             metrics.unreadablePairs += 1
             return
         }
-        _ = route.withItem(.add, membersMax: .max) { table.insertLoaded($0) }
+        _ = route.withItem(.add, membersMax: .max) {
+            charges.add($0.memoryBytes, to: $0.tenant)
+            return table.insertLoaded($0)
+        }
     }
 
     // MARK: Patches
@@ -356,6 +366,8 @@ package final class DistMachine: RangeMachine, CachedMachine {
         // Patches are sent to this node's workers regardless of which replica is the leader.
     }
 
+    package func releaseUsage() { charges.releaseAll() }
+
     package func releaseIdleMemory() {
         if !table.isBeingSplit { table.arena.releaseEmptyChunks() }
     }
@@ -375,7 +387,7 @@ package final class DistMachine: RangeMachine, CachedMachine {
         // long probe sequences in the new table.
         var random = SeededRandom(seed: options.seed)
         options.seed = random.next()
-        let other = DistMachine(options)
+        let other = DistMachine(options, charges: charges.sibling())
         other.patchNumber = patchNumber
         other.needsProgressReport = patchNumber > 0
         for (node, epoch) in table.addresses.fences.sorted(by: { $0.key < $1.key }) {
@@ -389,13 +401,25 @@ package final class DistMachine: RangeMachine, CachedMachine {
 
     package func continueSplit(steps: Int, output: MachineOutput) -> Bool {
         guard case (var move, let upper)? = split.take() else { return true }
-        guard move.advance(steps: steps, from: &table, to: &upper.table) else {
+        let isDone = move.advance(steps: steps, from: &table, to: &upper.table) { [charges] in
+            charges.add(-$0.memoryBytes, to: $0.tenant)
+            upper.charges.add($0.memoryBytes, to: $0.tenant)
+        }
+        guard isDone else {
             split = (move, upper)
             return false
         }
         (table.isBeingSplit, upper.table.isBeingSplit) = (false, false)
         return true
     }
+}
+
+extension RouteItem {
+    /// The heads of a filter's and a receiver's blocks, and a slot in a hash table.
+    private static var fixedBytes: Int { 56 }
+
+    /// What the route counts for its tenant. It takes less if it shares its filter with others.
+    fileprivate var memoryBytes: Int { Self.fixedBytes + filter.count + clientID.count }
 }
 
 /// The counters of a dist state machine, exported on the metrics page.

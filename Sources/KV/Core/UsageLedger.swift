@@ -15,6 +15,14 @@ package final class UsageLedger {
         package var sharedSubscriptions = 0
         package var retainedTopics = 0
         package var retainedBytes = 0
+        /// The part of `storedBytes` that delayed messages take.
+        package var delayedBytes = 0
+        /// The disk space of wills and streams.
+        package var otherDiskBytes = 0
+        /// The memory of the replicas on this node, without the indexes of queues. Those are in
+        /// `indexBytes`. Neither is reported to other nodes.
+        package var memoryBytes = 0
+        package var indexBytes = 0
 
         package static var zero: Amounts { Amounts() }
         package static func + (left: Amounts, right: Amounts) -> Amounts { left.adding(1, right) }
@@ -27,7 +35,11 @@ package final class UsageLedger {
                 subscriptions: subscriptions + times * other.subscriptions,
                 sharedSubscriptions: sharedSubscriptions + times * other.sharedSubscriptions,
                 retainedTopics: retainedTopics + times * other.retainedTopics,
-                retainedBytes: retainedBytes + times * other.retainedBytes)
+                retainedBytes: retainedBytes + times * other.retainedBytes,
+                delayedBytes: delayedBytes + times * other.delayedBytes,
+                otherDiskBytes: otherDiskBytes + times * other.otherDiskBytes,
+                memoryBytes: memoryBytes + times * other.memoryBytes,
+                indexBytes: indexBytes + times * other.indexBytes)
         }
     }
 

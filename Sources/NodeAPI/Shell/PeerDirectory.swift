@@ -33,6 +33,7 @@ package final class PeerDirectory: Sendable {
         /// Whether the node's disk is full, so that it cannot store more as a replica for other
         /// nodes either.
         package var isDiskFull = false
+        package var stoppedTenants = StoppedTenants()
         /// Reported by the nodes that store data, once the cluster has had a front node.
         package var storage: Storage?
         /// The last epoch in which the node announced an orderly shutdown.
@@ -88,6 +89,12 @@ package final class PeerDirectory: Sendable {
         let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
         let dead = nodes.values.count { !$0.isAlive }
         return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
+    }
+
+    package var stoppedTenants: StoppedTenants {
+        members(where: \.storesData).values.filter(\.isAlive).reduce(into: StoppedTenants()) {
+            $0.formUnion($1.stoppedTenants)
+        }
     }
 
     /// The client addresses to which a stopping node redirects its clients, least loaded first.

@@ -393,6 +393,11 @@ extension NodeOptions {
         return source.next()
     }
 
+    /// Smaller checkpoints would cost more in compactions than they save in memory.
+    private static var layerBytesMin: Int { 4 << 20 }
+    /// Each `retain` range has a cache of its own, and a node usually has a few such ranges.
+    private static var cachingRanges: Int { 4 }
+
     private func makeHost(
         _ address: WorkerAddress, _ map: RangeMap, _ sendBuffer: SendBuffer, _ seed: UInt64,
         _ storePort: (any StateStorePort)?
@@ -409,6 +414,9 @@ extension NodeOptions {
         // A node without disk or peers has no earlier release to stay compatible with.
         if !host.isReplicated { sendBuffer.versions.activate(sendBuffer.versions.supported.newest) }
         host.epoch = epoch
+        host.layerBytesMax = min(
+            host.layerBytesMax,
+            max(limits.current.cacheBytesMax / loops.workers, Self.layerBytesMin))
         host.isClustered = isClustered
         host.scheduleVerification(every: verifyInterval)
         if storePort != nil, epoch.rawValue > 1 {
@@ -423,13 +431,15 @@ extension NodeOptions {
         let descriptor = state.descriptor
         return switch descriptor.id.store {
         case .dist:
-            makeDistMachine(descriptor, seed)
+            makeDistMachine(descriptor, seed, usage)
         case .inbox:
             InboxMachine(
                 options: InboxMachine.Options(
                     home: address, hashSeed: seed, usage: usage,
                     marksKept: fanOut.deduplication.marksKept))
-        case .retain: RetainMachine(usage: usage)
+        case .retain:
+            RetainMachine(
+                usage: usage, cacheBytes: limits.current.cacheBytesMax / Self.cachingRanges)
         // Also needed on a node that is now standalone, because the range's log continues and is
         // still truncated.
         case .system:
@@ -444,12 +454,14 @@ extension NodeOptions {
         }
     }
 
-    private func makeDistMachine(_ descriptor: RangeDescriptor, _ seed: UInt64) -> DistMachine {
+    private func makeDistMachine(
+        _ descriptor: RangeDescriptor, _ seed: UInt64, _ usage: UsageLedger
+    ) -> DistMachine {
         var options = DistMachineOptions(
             stamp: DistRangeStamp(
                 range: descriptor.id, boundaryVersion: descriptor.boundaryVersion),
             startKey: descriptor.bounds.start, workers: addresses, seed: seed)
         options.pageVisits = matchVisits
-        return DistMachine(options)
+        return DistMachine(options, charges: MemoryCharges(usage))
     }
 }

@@ -66,7 +66,8 @@ extension NodeOptions {
         options.metadata = { [limits, isFront] in
             var own = own
             if !isFront, peerDirectory.hasFrontNodes { own.storage = load.storage(limits.current) }
-            own.isDiskFull = !isFront && (load.isOwnDiskFull || load.pressure == .over)
+            own.isDiskFull = !isFront && load.isOwnDiskFull
+            if !isFront { own.stoppedTenants = load.stoppedTenants.withLock { $0 } }
             return NodeMetadataKeys.list(own, load)
         }
         options.awaitsMetadata = { load.awaitsPeerStorage }
@@ -95,11 +96,12 @@ enum NodeMetadataKeys {
     private static let version = "version"
     private static let clientAddress = "clientAddress"
     private static let clients = "clients"
-    /// Present while the disk is full or memory is exhausted. A node that publishes to the sessions
-    /// stored here may have no replica of them, and would otherwise not notice.
+    /// Present while the disk is full. A node that publishes to the sessions stored here may have
+    /// no replica of them, and would otherwise not notice.
     private static let diskFull = "diskFull"
     /// The two numbers of a `PeerDirectory.Storage`.
     private static let storage = "storage"
+    private static let stoppedTenants = "stoppedTenants"
 
     /// Keeps six significant bits, so that the entry rarely changes.
     private static func rounded(_ bytes: Int) -> Int {
@@ -115,6 +117,10 @@ enum NodeMetadataKeys {
             (clientAddress, node.clientAddress.isEmpty ? nil : Array(node.clientAddress.utf8)),
             (clients, Array("\(load.clients)".utf8)),
             (diskFull, node.isDiskFull ? Array("yes".utf8) : nil),
+            (
+                stoppedTenants,
+                node.stoppedTenants.isEmpty ? nil : Array(node.stoppedTenants.text.utf8)
+            ),
             (storage, node.storage.map { Array("\($0.budget) \(rounded($0.free))".utf8) }),
         ]
     }
@@ -129,6 +135,7 @@ enum NodeMetadataKeys {
         node.clients = UInt32(text(clients)) ?? 0
         node.isAlive = member.state.isPresent
         node.isDiskFull = member.metadataEntry(diskFull) != nil
+        node.stoppedTenants = StoppedTenants(text: text(stoppedTenants))
         let numbers = text(storage).split(separator: " ").compactMap { Int($0) }
         if numbers.count == 2 { node.storage = .init(budget: numbers[0], free: numbers[1]) }
         return node

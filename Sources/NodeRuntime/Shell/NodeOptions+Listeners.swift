@@ -74,6 +74,7 @@ extension NodeOptions {
         let initialMembers = begins ? self.initialMembers.keys.sorted() : []
         let votersMax = votersMax
         var storage = NodeStoreOptions(directory: directory, now: boot)
+        storage.rocks.cacheBytes = min(storage.rocks.cacheBytes, limits.current.cacheBytesMax)
         storage.syncInterval = configuration.syncInterval
         storage.restart = restartAfterDamage
         storage.retire = { [log, isRemoved] reason in

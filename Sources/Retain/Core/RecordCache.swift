@@ -11,8 +11,11 @@ import Base
 /// one extra copy per record. A written record is cached only if there is room. The cache is owned
 /// by one `TopicIndex` and bounded by `RetainLimits.cacheBytesMax`.
 struct RecordCache: ~Copyable {
+    private let bytesMax: Int
     private var arena = BlockArena()
     private var generation: UInt64 = 1
+
+    init(bytesMax: Int) { self.bytesMax = min(bytesMax, RetainLimits.cacheBytesMax) }
 
     /// The bytes of cached records, rounded up.
     var byteCount: Int { arena.liveBytes }
@@ -25,7 +28,7 @@ struct RecordCache: ~Copyable {
     }
 
     func hasRoom(for byteCount: Int) -> Bool {
-        arena.liveBytes + byteCount <= RetainLimits.cacheBytesMax
+        arena.liveBytes + byteCount <= bytesMax
     }
 
     /// Caches a record and returns its location, or 0 if the record is too large.

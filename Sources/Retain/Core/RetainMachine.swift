@@ -16,7 +16,8 @@ import MQTT
 /// Quotas are carried in the command, as the tenant's share of one range. Results are never
 /// silently truncated: an incomplete response is marked as such and includes a cursor.
 package final class RetainMachine: RangeMachine {
-    var index = TopicIndex()
+    var index: TopicIndex
+    private let cacheBytes: Int
     private var marks = OutboxMarks()
     /// The version of the last change in the range.
     package private(set) var lastVersion: UInt64 = 0
@@ -38,7 +39,11 @@ package final class RetainMachine: RangeMachine {
     /// The ledger that counts each tenant's resource usage.
     private let usage: UsageLedger
 
-    package init(usage: UsageLedger = UsageLedger()) { self.usage = usage }
+    package init(usage: UsageLedger = UsageLedger(), cacheBytes: Int = .max) {
+        self.usage = usage
+        self.cacheBytes = cacheBytes
+        index = TopicIndex(cacheBytes: cacheBytes)
+    }
 
     /// The number of topics of all tenants in the range, excluding the broker's own `$SYS` topics.
     package var topicCount: Int { index.tenants.reduce(0) { $0 + ($1?.chargedTopics ?? 0) } }
@@ -265,13 +270,17 @@ package final class RetainMachine: RangeMachine {
     private func count(
         _ tenant: [UInt8], _ topic: UnsafeRawBufferPointer, topics: Int, bytes: Int
     ) {
-        if !ReservedTopics.isBrokerStatistic(topic) { count(tenant, topics: topics, bytes: bytes) }
+        guard !ReservedTopics.isBrokerStatistic(topic) else { return }
+        count(
+            tenant, topics: topics, bytes: bytes, memory: topics * TopicIndex.memoryBytes(of: topic)
+        )
     }
 
-    private func count(_ tenant: [UInt8], topics: Int, bytes: Int) {
+    private func count(_ tenant: [UInt8], topics: Int, bytes: Int, memory: Int) {
         let line = usage.line(of: tenant)
         line.amounts.retainedTopics += topics
         line.amounts.retainedBytes += bytes
+        line.amounts.memoryBytes += memory
     }
 
     package var holdings: [UsageLedger.Holding] {
@@ -291,7 +300,9 @@ package final class RetainMachine: RangeMachine {
 
     package func releaseUsage() {
         for case let tenant? in index.tenants {
-            count(tenant.name, topics: -tenant.chargedTopics, bytes: -tenant.chargedBytes)
+            count(
+                tenant.name, topics: -tenant.chargedTopics, bytes: -tenant.chargedBytes,
+                memory: -tenant.memoryBytes)
         }
     }
 
@@ -553,7 +564,7 @@ package final class RetainMachine: RangeMachine {
     }
 
     package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
-        let other = RetainMachine(usage: usage)
+        let other = RetainMachine(usage: usage, cacheBytes: cacheBytes)
         other.time = time
         other.lastVersion = lastVersion
         other.marks = marks

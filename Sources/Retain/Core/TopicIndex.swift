@@ -28,6 +28,8 @@ struct TopicIndex: ~Copyable {
         /// The part of `topics` and `bytes` that the broker's own `$SYS` topics take.
         var systemTopics = 0
         var systemBytes = 0
+        /// The memory of the other topics.
+        var memoryBytes = 0
 
         /// The usage that counts against the tenant's quotas.
         var chargedTopics: Int { topics - systemTopics }
@@ -63,7 +65,14 @@ struct TopicIndex: ~Copyable {
     /// The number of topics removed so far. Handles remain valid as long as this count does not
     /// change.
     private(set) var removals = 0
-    private(set) var records = RecordCache()
+    private(set) var records: RecordCache
+
+    init(cacheBytes: Int = .max) { records = RecordCache(bytesMax: cacheBytes) }
+
+    /// A topic's entry with its padding, and its handle in a block that is partly empty.
+    static func memoryBytes(of topic: UnsafeRawBufferPointer) -> Int {
+        Entry.topic + topic.count + 12
+    }
 
     var byteCount: Int { arena.touchedBytes + count * 5 + heap.capacity * 4 }
 
@@ -172,6 +181,8 @@ struct TopicIndex: ~Copyable {
         if ReservedTopics.isBrokerStatistic(topic) {
             tenants[number]?.systemTopics += known == nil ? 1 : 0
             tenants[number]?.systemBytes += Int(recordBytes) - Int(before)
+        } else if known == nil {
+            tenants[number]?.memoryBytes += Self.memoryBytes(of: topic)
         }
         leaveHeap(entry)
         let base = arena[entry]
@@ -243,6 +254,8 @@ struct TopicIndex: ~Copyable {
         if ReservedTopics.isBrokerStatistic(topic) {
             tenants[number]?.systemTopics -= 1
             tenants[number]?.systemBytes -= Int(bytes)
+        } else {
+            tenants[number]?.memoryBytes -= Self.memoryBytes(of: topic)
         }
         tenants[number]?.blocks[position.block].remove(at: position.offset)
         if tenants[number]?.blocks[position.block].isEmpty == true {

@@ -15,10 +15,13 @@ struct MemoryAccountTests {
         limits.memory = 1_000 << 20
         let shares = MemoryShares(
             limits, buffered: held.reduce(0, +) << 20,
+            charged: held.reduce(0, +) << 20,
             squares: held.reduce(0) { $0 + MemoryShares.square($1 << 20) },
             other: other << 20, measured: measured)
-        return held.map { shares.verdict(buffered: $0 << 20, used: $0 << 20, quota: 0) }
-            .map { $0.pressure != .none ? "\($0.pressure)" : $0.isFull ? "full" : "free" }
+        return held.map {
+            shares.verdict(buffered: $0 << 20, of: $0 << 20, used: $0 << 20, quota: 0)
+        }
+        .map { $0.pressure != .none ? "\($0.pressure)" : $0.isFull ? "full" : "free" }
     }
 
     @Test("the largest tenant waits, is slowed and is shed before any other")

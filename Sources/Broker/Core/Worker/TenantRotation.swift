@@ -76,13 +76,26 @@ struct TenantRotation<Element> {
     mutating func next(
         where isEligible: (TenantSlot) -> Bool = { _ in true }
     ) -> (element: Element, tenant: TenantSlot)? {
-        if let tenant = only?.tenant, isEligible(tenant) {
+        take { tenant, _ in isEligible(tenant) }
+    }
+
+    /// Like `next`, for a condition on each tenant's oldest element.
+    mutating func nextElement(where isEligible: (Element) -> Bool) -> Element? {
+        take { _, element in isEligible(element) }?.element
+    }
+
+    @inline(__always)
+    private mutating func take(_ isEligible: (TenantSlot, Element) -> Bool) -> (
+        element: Element, tenant: TenantSlot
+    )? {
+        if let first = only, isEligible(first.tenant, first.element) {
             count = 0
             return only.take()
         }
         for _ in 0..<queues.count {
             guard let queue = queues.popFirst() else { break }
-            let element = isEligible(queue.tenant) ? queue.elements.popFirst() : nil
+            let isTaken = queue.elements[0].map { isEligible(queue.tenant, $0) } == true
+            let element = isTaken ? queue.elements.popFirst() : nil
             if queue.elements.count == 0 {
                 byTenant[queue.tenant] = nil
             } else {

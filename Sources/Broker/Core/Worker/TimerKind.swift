@@ -53,4 +53,6 @@ enum TimerKind: UInt32 {
     case sharedReplays = 45
     /// The next tick of `StreamReaders`.
     case streams = 46
+    /// See `ReplicaMemory`.
+    case idleMemory
 }

@@ -77,6 +77,7 @@ extension Worker {
         case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
         case .sourceSurvey: survey.timerFired()
         case .memoryReview: reviewMemory()
+        case .idleMemory: idleMemoryTimerFired()
         case .streams: streams?.tick()
         case .sharedReplays:
             for shared in replays.shared.takeDue() {

@@ -71,7 +71,8 @@ package final class Worker {
     var connecting = ConnectQueue()
     let flapping = FlapDetector()
     let rebalancer = Rebalancer()
-    var largePackets: LargePacketGate
+    var uploads: Uploads
+    var largePackets = LargePacketGate()
     var packetOrder = PacketOrder()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.
@@ -171,7 +172,7 @@ package final class Worker {
         overload = OverloadController(options)
         authorizations = AuthorizationTracker(rulesEpoch: port.authoriserEpoch)
         queueScreen = QueueScreen(hash: hash, isClustered: options.isClustered)
-        largePackets = LargePacketGate(options.load)
+        uploads = Uploads(options.load)
         filters = FilterTable(seed: options.seed)
         routing = RouteResolver(address: options.address, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
@@ -278,7 +279,7 @@ package final class Worker {
         if !departures.isEmpty { advanceDepartures() }
         client.flush(sendBuffer, now: now)
         acknowledging.endTurn()
-        if tenants.hasUnpublishedUsage { tenants.publishUsage(to: nodeLoad) }
+        if tenants.hasUnpublishedUsage { publishUsage() }
         output.settleAll()
         if output.memory.isDue { publishMemory() }
         return hasMore || isReplaying || !operations.refusedInserts.isEmpty || canResumeRouteWaiters
@@ -291,7 +292,7 @@ package final class Worker {
     package var nextDeadline: Instant {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
-            largePackets.nextReview, input.mail.nextReview,
+            min(largePackets.nextReview, uploads.nextReview), input.mail.nextReview,
             min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)),
             replays.queries.nextDeadline(now: now),
             min(

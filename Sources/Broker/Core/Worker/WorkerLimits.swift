@@ -43,6 +43,10 @@ package enum WorkerLimits {
     /// once.
     package static let memoryReviewInterval = Duration.milliseconds(50)
     package static let backlogsPerReview = 4_096
+    /// A tenant that may not grow can still resume a session with a will of this size.
+    package static let resumedWillBytesMax = 4 << 10
+    /// The memory of a clean session's subscription on its worker, besides the filter.
+    static let subscriptionBytes = 96
     /// The bytes of backlogs that one tenant's sessions may be fetching from storage on a worker.
     package static let storageReadBytesMax = 2 << 20
     /// How long the replays of one large retained message are collected for one insert.

@@ -18,12 +18,13 @@ struct RouteMove {
 
     /// Examines about `steps` table positions or routes. Returns whether all routes have moved.
     mutating func advance(
-        steps: Int, from source: inout RouteTable, to target: inout RouteTable
+        steps: Int, from source: inout RouteTable, to target: inout RouteTable,
+        moved: (RouteItem) -> Void
     ) -> Bool {
         var left = steps
         scan(source, &left)
         while left > 0, let (tenant, filter) = filters.popLast() {
-            left -= Self.move(tenant, filter, from: &source, to: &target)
+            left -= Self.move(tenant, filter, from: &source, to: &target, moved)
         }
         return phases.isEmpty && filters.isEmpty
     }
@@ -51,7 +52,7 @@ struct RouteMove {
     /// Moves all routes of one filter, and returns the number of steps that it took.
     private static func move(
         _ tenant: [UInt8], _ filter: [UInt8], from source: inout RouteTable,
-        to target: inout RouteTable
+        to target: inout RouteTable, _ moved: (RouteItem) -> Void
     ) -> Int {
         let location = tenant.withUnsafeBytes { tenant in
             filter.withUnsafeBytes { source.find(tenant, $0, isExact: FilterShape($0) == .exact) }
@@ -62,6 +63,7 @@ struct RouteMove {
                 var item = item
                 item.membersMax = .max
                 _ = target.insertLoaded(item)
+                moved(item)
             }
     }
 }

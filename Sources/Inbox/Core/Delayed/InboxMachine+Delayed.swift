@@ -45,19 +45,21 @@ extension InboxMachine {
     func addDelayed(_ entry: DelayedIndex.Entry, to index: Int32) {
         if extras(index).delayed == nil { extras(index).delayed = DelayedIndex() }
         extras(index).delayed?.insert(entry)
-        countDelayed(entry.cost, of: index)
+        countDelayed(1, cost: entry.cost, of: index)
     }
 
-    func countDelayed(_ cost: Int, of index: Int32) {
+    func countDelayed(_ messages: Int, cost: Int, of index: Int32) {
         delayedBytes += cost
         line(index).amounts.storedBytes += cost
+        line(index).amounts.delayedBytes += cost
+        line(index).amounts.memoryBytes += messages * MemoryLayout<DelayedIndex.Entry>.stride
     }
 
     /// Leaves the row with the message.
     private func removeDelayed(_ id: DelayedID, of index: Int32, _ output: MachineOutput) -> Bool {
         guard let entry = sessions[index].pointee.extras?.delayed?.remove(id) else { return false }
         if extras(index).delayed?.count == 0 { extras(index).delayed = nil }
-        countDelayed(-entry.cost, of: index)
+        countDelayed(-1, cost: -entry.cost, of: index)
         beginKey(index, .delayed)
         id.encode(into: &key)
         delete(output)

@@ -84,7 +84,7 @@ extension InboxMachine {
             setKind(index, result.isStored ? .stored : .willOnly)
             sessions.setIncarnation(index, newIncarnation(index, position))
         }
-        session.pointee.bytes.setPrincipal(command.principal)
+        setPrincipal(command.principal, of: index)
         session.pointee.bytes.setLogin(command.login)
         session.pointee.ownerEpoch = command.ownerEpoch.rawValue
         session.pointee.expirySeconds = command.expirySeconds

@@ -116,7 +116,7 @@ extension InboxMachine {
         let flags = row.u8()
         sessions.setIncarnation(index, row.u64())
         session.pointee.ownerEpoch = row.u64()
-        session.pointee.bytes.setPrincipal(row.bytes16())
+        setPrincipal(row.bytes16(), of: index)
         session.pointee.expirySeconds = row.u32()
         session.pointee.expiresAt = row.u64()
         session.pointee.limits = QueueLimits(&row)
@@ -131,10 +131,11 @@ extension InboxMachine {
         }
         if flags & 16 != 0 { session.pointee.bytes.setLogin(row.bytes16()) }
         if flags & 2 != 0 {
-            extras(index).will = SessionExtras.Will(
+            let will = SessionExtras.Will(
                 number: row.u64(), delaySeconds: row.u32(), dueAt: row.u64(),
                 byteCount: row.u32(), isPostponed: flags & 4 != 0, wasMissed: flags & 8 != 0,
                 cause: .decode(&row))
+            setWill(will, of: index)
         }
     }
 

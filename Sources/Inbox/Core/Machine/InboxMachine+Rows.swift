@@ -128,6 +128,7 @@ extension InboxMachine {
             session.pointee.extras = nil
         }
         guard session.pointee.queue?.isEmpty == true else { return }
+        session.pointee.queue?.releaseUsage()
         session.pointee.queue = nil
         // A pending read finds its record through the parts, which may be gone now.
         pusher(of: index)?.pointee.push = .ready
@@ -151,9 +152,11 @@ extension InboxMachine {
     func create(_ name: SessionName, _ kind: Session.Kind) -> Int32 {
         let tenant = retainTenant(name.tenant)
         let bucket = InboxKeys.bucket(tenant: name.tenant, clientID: name.clientID)
-        return name.clientID.withUnsafeBytes {
+        let index = name.clientID.withUnsafeBytes {
             sessions.insert(tenant: tenant, bucket: bucket, clientID: $0, kind: kind)
         }
+        countRecord(index, 1)
+        return index
     }
 
     /// Adds a reference to a tenant and returns its number, making sure that `tenantCounts` has an
@@ -178,6 +181,7 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         dropWork(index)
+        countRecord(index, -1)
         let session = sessions.remove(index)
         tenants.release(session.tenant)
     }
@@ -239,6 +243,7 @@ extension InboxMachine {
     func countSubscription(_ index: Int32, _ filter: [UInt8], _ change: Int) {
         let line = line(index)
         line.amounts.subscriptions += change
+        line.amounts.memoryBytes += change * (PackedSubscriptions.headBytes + filter.count)
         if filter.first == 0x24,
             TopicPrefix(of: filter)?.isShared == true
         {

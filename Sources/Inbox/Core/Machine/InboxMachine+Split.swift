@@ -167,8 +167,9 @@ extension InboxMachine {
         subscriptionTotal -= count
         right.subscriptionTotal += count
         countSubscriptions(index, -1)
-        let delayed = sessions[index].pointee.extras?.delayed?.cost ?? 0
-        countDelayed(-delayed, of: index)
+        let delayed = sessions[index].pointee.extras?.delayed
+        if let delayed { countDelayed(-delayed.count, cost: -delayed.cost, of: index) }
+        countRecord(index, -1)
         var session = sessions.remove(index)
         tenants.release(session.tenant)
         session.tenant = right.retainTenant(tenant)
@@ -177,7 +178,8 @@ extension InboxMachine {
         queue?.move(to: right.queueTotals, right.line(there))
         if let queue { moveBodies(of: queue, move, chargedTo: right.line(there)) }
         right.countSubscriptions(there, 1)
-        right.countDelayed(delayed, of: there)
+        if let delayed { right.countDelayed(delayed.count, cost: delayed.cost, of: there) }
+        right.countRecord(there, 1)
         right.setKind(there, kind)
         right.setAttached(there, connection)
         if hasWork { right.addWork(there) }

@@ -106,9 +106,10 @@ extension InboxMachine {
     /// Stores the will of a connection; the caller writes the meta row.
     func putWill(_ index: Int32, _ will: StoredWill, _ output: MachineOutput) {
         let number = nextNumber(index)
-        extras(index).will = SessionExtras.Will(
+        let stored = SessionExtras.Will(
             number: number, delaySeconds: will.delaySeconds, dueAt: 0,
             byteCount: UInt32(will.record.count))
+        setWill(stored, of: index)
         beginKey(index, .will, number)
         beginValue()
         value.append(will.record)
@@ -119,14 +120,14 @@ extension InboxMachine {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
         beginKey(index, .will, will.number)
         delete(output)
-        extras.will = nil
+        setWill(nil, of: index)
     }
 
     /// Turns the will into an outbox entry that refers to the will's row. The caller writes the
     /// meta row.
     func publishWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
-        extras.will = nil
+        setWill(nil, of: index)
         let session = sessions[index]
         workSummary.wills.add(1, tenant: session.pointee.tenant, bucket: session.pointee.bucket)
         appendOutbox(

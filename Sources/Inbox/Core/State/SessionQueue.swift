@@ -57,6 +57,8 @@ final class SessionQueue {
     private(set) var bytes: UInt64 = 0
     /// What they count towards the tenant's storage. `BodyTable` counts the shared bodies.
     private var storedBytes = 0
+    /// The memory that `line` has for this queue.
+    private var indexBytes: UInt32 = 0
     /// How many of those messages have QoS 0.
     private(set) var qos0Messages: UInt32 = 0
     /// The number of entries with a pending PUBREL.
@@ -125,7 +127,23 @@ final class SessionQueue {
     }
 
     /// Subtracts the queue's bytes from the tenant's usage, before the queue is removed or moved.
-    func releaseUsage() { line.amounts.storedBytes -= storedBytes }
+    func releaseUsage() {
+        line.amounts.storedBytes -= storedBytes
+        line.amounts.indexBytes -= Int(exchange(&indexBytes, with: 0))
+    }
+
+    /// This object and its `SessionParts`.
+    private static var objectBytes: Int { 208 }
+
+    @inline(__always)
+    private func chargeIndex() {
+        let now = UInt32(
+            clamping: Self.objectBytes + entries.capacity * MemoryLayout<Entry>.stride
+                + (paged?.memoryBytes ?? 0))
+        if now != indexBytes {
+            line.amounts.indexBytes += Int(now) - Int(exchange(&indexBytes, with: now))
+        }
+    }
 
     /// Transfers the queue's accounting when its session moves to another state machine.
     func move(to other: QueueTotals, _ otherLine: UsageLedger.Line) {
@@ -226,6 +244,7 @@ final class SessionQueue {
 
     private func makeResident(_ entry: Entry) {
         entries.append(entry)
+        chargeIndex()
         residentCount += 1
         if entry.expiresAt != 0 { nextExpiry = min(nextExpiry, entry.expiresAt) }
     }
@@ -250,6 +269,7 @@ final class SessionQueue {
         paged.prepend(entries[at...])
         entries = Array(entries[head..<at])
         head = 0
+        chargeIndex()
     }
 
     /// Inserts an entry in sequence order. This is needed because rows are loaded by kind, not by
@@ -291,6 +311,7 @@ final class SessionQueue {
     }
 
     private func recordSize() {
+        chargeIndex()
         let size = storedBytes &+ Int(messages) &* MemoryLayout<Entry>.stride
         if size > totals.largest.bytes || totals.largest.queue == ObjectIdentifier(self) {
             totals.largest = (ObjectIdentifier(self), size)

@@ -130,6 +130,7 @@ extension InboxMachine {
 
     private func trim(_ log: StreamLog, of index: Int32, _ output: MachineOutput) {
         log.trim(at: time.milliseconds)
+        charge(log, of: index)
         beginKey(index, .streamHead)
         beginValue()
         log.encodeHead(into: &value)
@@ -189,6 +190,7 @@ extension InboxMachine {
         let offset = suffix.u64()
         if kind == .streamSegment {
             log.load(StreamSegment(first: offset, &row))
+            charge(log, of: index)
         } else if offset < log.open.first {
             beginKey(index, .streamMessage, log.open.first)
             return key.array

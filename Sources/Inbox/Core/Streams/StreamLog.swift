@@ -30,6 +30,8 @@ final class StreamLog {
     private(set) var openTags: [UInt32] = []
     /// The size of `sealed` and `open`.
     private(set) var bytes: UInt64 = 0
+    /// What the tenant's account has of `bytes`.
+    var chargedBytes = 0
     var tails = StreamTails()
 
     init(partition id: UnsafeRawBufferPointer) { keyLevel = StreamLayout.keyLevel(ofPartition: id) }

@@ -21,10 +21,11 @@ extension RangeHost {
         if let holdings {
             replica.holdingsDue = now + .seconds(holdings.count / RangeLimits.holdingsPerSecond)
         }
+        let version = sendBuffer.versions.active
         for node in nodeRegistry.alive where node != address.node {
             let report = RangeReport(range, holdings: range.hasReplica(on: node) ? nil : holdings)
             sendBuffer.send(.rangeReport, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
-                report.encode(into: &$0)
+                report.encode(into: &$0, version: version)
             }
         }
     }

@@ -7,6 +7,7 @@ import Base
 ///   version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
 ///   tenant: length u16, name | persistent sessions, stored bytes, subscriptions,
 ///   shared subscriptions, retained topics, retained bytes: u64 each
+///   from `ClusterVersion.definitions`, unless all are 0, for each: delayed, other bytes u64
 /// ```
 package struct RangeReport: Equatable {
     package static let formatVersion: UInt8 = 1
@@ -23,7 +24,7 @@ package struct RangeReport: Equatable {
         self.holdings = holdings
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter, version: ClusterVersion = .definitions) {
         writer.append(Self.formatVersion)
         descriptor.encode(into: &writer)
         writer.append(holdings == nil ? 0 : 1)
@@ -39,6 +40,9 @@ package struct RangeReport: Equatable {
                 writer.append(bigEndian: UInt64(clamping: amount))
             }
         }
+        let further = holdings.flatMap { [$0.amounts.delayedBytes, $0.amounts.otherDiskBytes] }
+        guard version >= .definitions, further.contains(where: { $0 != 0 }) else { return }
+        for amount in further { writer.append(bigEndian: UInt64(clamping: amount)) }
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
@@ -57,6 +61,10 @@ package struct RangeReport: Equatable {
             holding.amounts.retainedTopics = try Self.readAmount(bytes, &reader)
             holding.amounts.retainedBytes = try Self.readAmount(bytes, &reader)
             holdings.append(holding)
+        }
+        for index in reader.isAtEnd ? 0..<0 : holdings.indices {
+            holdings[index].amounts.delayedBytes = try Self.readAmount(bytes, &reader)
+            holdings[index].amounts.otherDiskBytes = try Self.readAmount(bytes, &reader)
         }
         self.holdings = holdings
     }

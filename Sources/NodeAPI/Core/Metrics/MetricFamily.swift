@@ -65,7 +65,7 @@ package struct MetricFamily: Sendable {
                 "By tenant",
                 [
                     tenantConnections, tenantBytesIn, tenantBytesOut, events, drops, quotaUsed,
-                    quotaLimit, tenantBuffered,
+                    quotaLimit, tenantBuffered, tenantMemory, tenantDisk, tenantDelayed,
                 ]
             ),
             ("By listener", [listenerConnections, listenerBytesIn, listenerBytesOut]),
@@ -88,6 +88,14 @@ package struct MetricFamily: Sendable {
     package static let tenantBuffered = Self(
         "tenant_buffered_bytes", .gauge, ["tenant"],
         "Memory of the tenant's messages on their way to clients.")
+    package static let tenantMemory = Self(
+        "tenant_memory_bytes", .gauge, ["tenant"],
+        "All memory that is charged to the tenant on this node.")
+    package static let tenantDisk = Self(
+        "tenant_disk_bytes", .gauge, ["tenant"],
+        "All of the tenant's stored messages in the cluster, without replicas.")
+    package static let tenantDelayed = Self(
+        "tenant_delayed_bytes", .gauge, ["tenant"], "The tenant's delayed messages in the cluster.")
     package static let tenantBytesIn = Self(
         "tenant_received_bytes_total", .counter, ["tenant"], "Bytes of MQTT packets received.")
     package static let tenantBytesOut = Self(

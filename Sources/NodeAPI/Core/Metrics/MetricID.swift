@@ -56,6 +56,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case tlsCompactConnections
     // Streams.
     case streamReaders, streamMessages, streamGaps
+    // More memory by owner.
+    case memoryStoredParts, memoryWills, memoryMessages, memoryStoreChanges, memoryStoreCache
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -433,6 +435,16 @@ package enum MetricTable {
         MetricDescriptor(
             .memoryStoredSessions, "sessions_stored", .memory,
             "Records of persistent sessions, excluding their queues."),
+        MetricDescriptor(
+            .memoryStoredParts, "sessions_stored_parts", .memory,
+            "Names, subscriptions, wills and queue indexes of stored sessions."),
+        MetricDescriptor(.memoryWills, "wills", .memory, "Will messages of connected clients."),
+        MetricDescriptor(
+            .memoryMessages, "messages", .memory, "Messages that wait for their clients."),
+        MetricDescriptor(
+            .memoryStoreChanges, "store_changes", .memory,
+            "Stored changes that await the next checkpoint."),
+        MetricDescriptor(.memoryStoreCache, "store_cache", .memory, "RocksDB's block cache."),
         MetricDescriptor(.memoryRetained, "retained", .memory, "The index of retained topics."),
         MetricDescriptor(
             .memoryPublishes, "publishes", .memory,

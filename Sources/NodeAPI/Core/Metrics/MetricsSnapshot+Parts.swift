@@ -77,6 +77,9 @@ extension MetricsSnapshot.Tenant {
         self.init(name: name.text)
         connections = UInt64(account.used(.totalConnections))
         bufferedBytes = UInt64(clamping: account.bufferedBytes)
+        memoryBytes = UInt64(clamping: account[.memory])
+        diskBytes = UInt64(clamping: account.diskBytes)
+        delayedBytes = UInt64(clamping: account[.delayed])
         quotas = ResourceType.allCases.filter { !$0.isRate }.map {
             .init(resource: $0, used: UInt64(account.used($0)), limit: UInt64($0.limit(settings)))
         }
@@ -90,7 +93,9 @@ extension MetricsSnapshot.Tenant {
         writer.append(bigEndian: bytesIn)
         writer.append(bigEndian: bytesOut)
         var rows = quotas.map { ($0.resource.rawValue, $0.used, $0.limit) }
-        if bufferedBytes > 0 { rows.append((.max, bufferedBytes, 0)) }
+        for (position, gauge) in Self.gauges.enumerated() where self[keyPath: gauge] > 0 {
+            rows.append((.max - UInt8(position), self[keyPath: gauge], 0))
+        }
         writer.append(list: rows) {
             $0.append($1.0)
             $0.append(bigEndian: $1.1)
@@ -110,7 +115,9 @@ extension MetricsSnapshot.Tenant {
             try (reader.readUInt8(bytes), reader.readUInt64(bytes), reader.readUInt64(bytes))
         }
         for (number, used, limit) in rows {
-            if number == .max { bufferedBytes = used }
+            if let gauge = Self.gauges.dropFirst(Int(UInt8.max - number)).first {
+                self[keyPath: gauge] = used
+            }
             guard let resource = ResourceType(rawValue: number) else { continue }
             quotas.append(.init(resource: resource, used: used, limit: limit))
         }

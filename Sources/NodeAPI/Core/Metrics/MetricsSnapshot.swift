@@ -22,16 +22,23 @@ package struct MetricsSnapshot: Equatable, Sendable {
         package var bytesIn: UInt64 = 0
         package var bytesOut: UInt64 = 0
         package var quotas: [Quota] = []
-        /// On the whole node. It is encoded as a quota of the resource 255, which older releases
-        /// skip.
+        /// On the whole node. They are encoded as quotas of the resources 255 to 252, which older
+        /// releases skip.
         package var bufferedBytes: UInt64 = 0
+        package var memoryBytes: UInt64 = 0
+        package var diskBytes: UInt64 = 0
+        package var delayedBytes: UInt64 = 0
+
+        package static var gauges: [WritableKeyPath<Tenant, UInt64>] {
+            [\.bufferedBytes, \.memoryBytes, \.diskBytes, \.delayedBytes]
+        }
 
         package init(name: String) { self.name = name }
 
         /// Adds everything but the quotas.
         package mutating func add(_ other: Tenant) {
             connections &+= other.connections
-            bufferedBytes &+= other.bufferedBytes
+            for gauge in Self.gauges { self[keyPath: gauge] &+= other[keyPath: gauge] }
             events.merge(other.events, uniquingKeysWith: &+)
             drops.merge(other.drops, uniquingKeysWith: &+)
             bytesIn &+= other.bytesIn

@@ -34,6 +34,7 @@ extension WorkerShell {
         snapshot[.rocksPendingCompactionBytes] = metrics.rocks.pendingCompactionBytes
         snapshot[.rocksCompactions] = metrics.rocks.runningCompactions
         snapshot[.rocksBlockCacheBytes] = metrics.rocks.blockCacheBytes
+        snapshot[.memoryStoreCache] = metrics.rocks.blockCacheBytes
         snapshot[.rocksErrors] = metrics.rocks.backgroundErrors
         snapshot[.damagedStateKept] = metrics.rocks.keepsDamagedFiles ? 1 : 0
     }

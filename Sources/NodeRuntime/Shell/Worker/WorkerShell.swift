@@ -536,7 +536,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// otherwise outlast its cause.
     private func measureMemory() {
         beginTurn()
-        if options.load.pressure != .none, loop.now >= nextTrim {
+        if options.load.pressure != .none || worker.hasTenantAtShare, loop.now >= nextTrim {
             nextTrim = loop.now + .seconds(2)
             ProcessMemory.trim()
         }
@@ -560,8 +560,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
-        let span =
-            options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
+        let span = options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
         _ = loop.schedule(at: loop.now + span, token: Self.memoryToken)
     }
 

@@ -10,17 +10,56 @@ package final class TenantAccount: Sendable {
     /// rate.
     private let cells = AtomicCells(count: ResourceType.allCases.count)
 
-    private let buffered = AtomicCells(count: 1)
+    private let gauges = AtomicCells(count: Gauge.allCases.count)
+    private let stops = AtomicCells(count: 1)
+
+    /// Bytes that no quota limits by themselves.
+    package enum Gauge: Int, CaseIterable {
+        /// All of the tenant's memory on this node, which is the sum of the next five.
+        case memory
+        /// Messages on their way to clients.
+        case buffers
+        /// Connections with their wills and subscriptions.
+        case clients
+        /// Packets that have not arrived completely, at their full size.
+        case uploads
+        /// The sessions, routes and topics of this node's replicas, and their queues' indexes.
+        case replicas, queueIndexes
+        /// On disk, in the whole cluster. See `UsageLedger.Amounts`.
+        case delayed, otherDisk
+    }
+
+    /// What a shortage of memory on a node that stores data has stopped.
+    package struct Stops: OptionSet, Sendable {
+        package let rawValue: UInt8
+        package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        package static let storedState = Stops(rawValue: 1)
+        package static let offlineQueues = Stops(rawValue: 2)
+    }
 
     package init() {}
 
     /// The part of `totalSessionMemoryBytes` that holds messages on their way to clients.
-    package var bufferedBytes: Int { Int(truncatingIfNeeded: buffered.load(0)) }
+    package var bufferedBytes: Int { self[.buffers] }
 
-    /// Returns the previous value of `bufferedBytes`. `change` may be negative.
-    package func addBufferedBytes(_ change: Int) -> Int {
-        adjust(.totalSessionMemoryBytes, by: change)
-        return Int(truncatingIfNeeded: buffered.add(0, UInt64(truncatingIfNeeded: change)))
+    package subscript(gauge: Gauge) -> Int { Int(truncatingIfNeeded: gauges.load(gauge.rawValue)) }
+
+    /// Returns the previous value. `change` may be negative.
+    @discardableResult
+    package func add(_ change: Int, to gauge: Gauge) -> Int {
+        Int(truncatingIfNeeded: gauges.add(gauge.rawValue, UInt64(truncatingIfNeeded: change)))
+    }
+
+    /// All of the tenant's messages on disk, each counted once however many replicas it has.
+    package var diskBytes: Int {
+        used(.totalPersistentSessionSpaceBytes) + used(.totalRetainMessageSpaceBytes)
+            + self[.otherDisk]
+    }
+
+    package var stopped: Stops {
+        get { Stops(rawValue: UInt8(truncatingIfNeeded: stops.load(0))) }
+        set { stops.publish(0, UInt64(newValue.rawValue)) }
     }
 
     /// Takes `amount` of a resource if the limit allows it. A limit of 0 means unlimited. Totals

@@ -42,6 +42,10 @@ package struct NodeLimits: Equatable, Sendable {
         min(descriptors, connections == 0 ? .max : connections + connections / 8 + 64)
     }
 
+    /// The most memory for each of the store's caches, which belong to no tenant: the changes since
+    /// the last checkpoint, RocksDB's blocks, and retained messages.
+    package var cacheBytesMax: Int { memory == 0 ? .max : max(memory / 24, 4 << 20) }
+
     /// The descriptors reserved for the store, its log, links and HTTP. A node that cannot open its
     /// next log file exits.
     package static let descriptorReserve = 1_024

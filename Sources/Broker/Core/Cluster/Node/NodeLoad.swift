@@ -46,8 +46,12 @@ package final class NodeLoad: Sendable {
         case queuedBytes
         /// The fields of `MemoryShares`.
         case bufferedBytes
-        case bufferedSquares
-        case otherMemory
+        case chargedBytes
+        case chargedSquares
+        /// The measured memory minus the charged. It is negative if the charges are too high.
+        case unownedBytes
+        /// The part of the charged uploads that has not arrived.
+        case promisedBytes
         case workersWithCause
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
@@ -57,9 +61,8 @@ package final class NodeLoad: Sendable {
     private let connects = SharedBucket()
     let drainDisconnects = SharedBucket()
     let redirected = RedirectedClients()
-    /// Shared by the `LargePacketGate` of every loop: the bytes reserved, and the number of waiting
-    /// connections.
-    let largePacketCells = AtomicCells(count: 2)
+    /// What this node tells the others.
+    package let stoppedTenants = Guarded(StoppedTenants())
 
     package init() {}
 
@@ -129,7 +132,11 @@ package final class NodeLoad: Sendable {
         /// The unused budget or the free disk space above the reserve, whichever is smaller.
         package let left: Int
 
-        package init(budget: Int, left: Int) {
+        /// The free disk space above the reserve.
+        package let diskLeft: Int
+
+        package init(budget: Int, left: Int, diskLeft: Int = .max) {
+            self.diskLeft = max(diskLeft, 0)
             self.budget = budget
             self.left = max(left, 0)
         }
@@ -199,12 +206,11 @@ package final class NodeLoad: Sendable {
         let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
         let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
         let budget = limits.queuedBytesMax ?? automatic
-        var room = budget - queuedBytes
-        if disk > 0 {
-            room = min(
-                room, Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve)
-        }
-        return QueueSpace(budget: budget, left: room)
+        let diskLeft =
+            disk > 0
+            ? Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve : .max
+        return QueueSpace(
+            budget: budget, left: min(budget - queuedBytes, diskLeft), diskLeft: diskLeft)
     }
 
     // MARK: Memory
@@ -223,11 +229,23 @@ package final class NodeLoad: Sendable {
         MemoryPressure(rawValue: cells.load(Cell.pressure.rawValue)) ?? .none
     }
 
-    /// Records that one tenant's buffers have changed their size.
-    func recordBuffers(from before: Int, to after: Int) {
-        let squares = MemoryShares.square(after) - MemoryShares.square(before)
-        cells.add(Cell.bufferedBytes.rawValue, UInt64(truncatingIfNeeded: after - before))
-        cells.add(Cell.bufferedSquares.rawValue, UInt64(truncatingIfNeeded: squares))
+    /// The only way to change a tenant's memory. `bytes` may be negative.
+    func charge(_ bytes: Int, _ kind: TenantAccount.Gauge, to account: TenantAccount) {
+        guard bytes != 0 else { return }
+        account.add(bytes, to: kind)
+        let before = account.add(bytes, to: .memory)
+        let squares = MemoryShares.square(before + bytes) - MemoryShares.square(before)
+        add(bytes, to: .chargedBytes)
+        if squares != 0 { add(squares, to: .chargedSquares) }
+        if kind == .buffers { add(bytes, to: .bufferedBytes) }
+    }
+
+    func promise(_ bytes: Int) { add(bytes, to: .promisedBytes) }
+
+    var hasUploads: Bool { signed(.promisedBytes) > 0 }
+
+    private func add(_ change: Int, to cell: Cell) {
+        cells.add(cell.rawValue, UInt64(truncatingIfNeeded: change))
     }
 
     func countWorkersWithCause(_ change: Int) {
@@ -240,9 +258,11 @@ package final class NodeLoad: Sendable {
     }
 
     package func shares(_ limits: NodeLimits) -> MemoryShares {
+        let (buffered, charged) = (signed(.bufferedBytes), signed(.chargedBytes))
+        let unowned = Int(truncatingIfNeeded: cells.load(Cell.unownedBytes.rawValue))
         var shares = MemoryShares(
-            limits, buffered: signed(.bufferedBytes), squares: signed(.bufferedSquares),
-            other: signed(.otherMemory), measured: pressure)
+            limits, buffered: buffered, charged: charged, squares: signed(.chargedSquares),
+            other: max(unowned + charged - buffered, 0), measured: pressure)
         shares.hadCause = signed(.sparedMeasurements) > 0
         return shares
     }
@@ -263,7 +283,8 @@ package final class NodeLoad: Sendable {
         let before = pressure
         cells.publish(
             Cell.sparedMeasurements.rawValue, UInt64(max(signed(.sparedMeasurements) - 1, 0)))
-        cells.publish(Cell.otherMemory.rawValue, UInt64(max(0, used - signed(.bufferedBytes))))
+        let unowned = used + signed(.promisedBytes) - signed(.chargedBytes)
+        cells.publish(Cell.unownedBytes.rawValue, UInt64(truncatingIfNeeded: unowned))
         cells.publish(Cell.memory.rawValue, UInt64(max(0, used)))
         cells.publish(
             Cell.pressure.rawValue, MemoryPressure.of(used, limits, before: before).rawValue)

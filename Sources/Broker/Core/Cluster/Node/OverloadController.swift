@@ -41,6 +41,8 @@ struct OverloadController: ~Copyable {
     /// The cell of the session table at which the search for slow readers continues.
     private var nextCell = 0
     private var hasTimer = false
+    /// On the loop that measures memory: whether any `TenantAccount.stopped` may be set.
+    var hasStoppedTenants = false
     /// Set if the latest message that a queue refused had no space in its tenant's allowance.
     var tenantOverBudget: (tenant: TenantSlot, at: Instant)?
 

@@ -29,6 +29,7 @@ extension Worker {
     /// measurement.
     package func recordMemoryUse(_ used: Int) {
         if let event = overload.recordMemoryUse(used) { report(event) }
+        reviewStoppedTenants()
     }
 
     /// Records the free space on the disk that holds the node's data.
@@ -108,6 +109,15 @@ extension Worker {
     /// Rejects a client without a persistent session under memory pressure. Called once it is known
     /// whether such a session exists.
     func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
+        let will = Int(session.pointee.cold?.will.chargedBytes ?? 0)
+        let tenant = session.pointee.tenant
+        let isStored = will > 0 || session.pointee.windows.isStored
+        if !hasSession || will > WorkerLimits.resumedWillBytesMax,
+            !(isStored ? mayGrow(tenant) : mayGrowHere(tenant))
+        {
+            rejectAtAdmission(.serverBusy, .memoryShare, session)
+            return false
+        }
         guard !hasSession, nodeLoad.isAnyTenantShort else { return true }
         let verdict = memoryVerdict(session.pointee.tenant)
         guard verdict.pressure != .none else { return true }
@@ -146,6 +156,10 @@ extension Worker {
 
     func publishFailureCause(_ code: ReasonCode, _ tenant: TenantSlot) -> EventCause {
         if code != .quotaExceeded, memoryVerdict(tenant).pressure == .over { return .shortOfMemory }
+        if code == .quotaExceeded, !nodeLoad.isDiskFull {
+            if !mayGrow(tenant) { return .memoryShare }
+            if !backlogAllowance(tenant).hasDiskSpace { return .diskShare }
+        }
         return overload.publishFailureCause(code, of: tenant, backlogAllowance(tenant), now: now)
     }
 

@@ -17,7 +17,24 @@ package struct SessionWill {
     /// will.
     private var isClosedByOutage = false
 
+    /// What the tenant's account has for the will.
+    private(set) var chargedBytes: UInt32 = 0
+
     package init() {}
+
+    /// Returns the bytes to charge. Call it once, when the will is final.
+    mutating func makeCharge() -> Int {
+        guard let message else { return 0 }
+        chargedBytes = UInt32(
+            clamping: SessionColdState.byteCount + message.topic.count + message.payload.count
+                + message.forwardedProperties.count)
+        return Int(chargedBytes)
+    }
+
+    /// The part of the charge that is outside the `SessionColdState`.
+    var messageBytes: Int { max(Int(chargedBytes) - SessionColdState.byteCount, 0) }
+
+    mutating func takeCharge() -> Int { Int(exchange(&chargedBytes, with: 0)) }
 
     package mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
         self.message = message

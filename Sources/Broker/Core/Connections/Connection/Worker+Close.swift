@@ -177,7 +177,9 @@ extension Worker {
         authorizations.requests.end(session.index)
         abandonDownload(session)
         output.stopWatching(session)
-        if !largePackets.isEmpty { largePackets.remove(session.ref) }
+        largePackets.remove(session.ref)
+        if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
+        if let will = session.pointee.cold?.will { sessions.willBytes -= will.messageBytes }
         cleanBackpressure.endDelays(session, &timers)
         leaveGroups(session)
         suspendReplays(session)

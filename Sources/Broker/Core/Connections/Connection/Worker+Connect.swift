@@ -178,6 +178,8 @@ extension Worker {
         cold.will.set(will, hasAssignedID: packet.clientID.isEmpty)
         if packet.clientID.isEmpty { session.pointee.flags.insert(.hasAssignedID) }
         dropDeniedWill(session)
+        chargeClient(cold.will.makeCharge(), session)
+        sessions.willBytes += cold.will.messageBytes
         cold.authentication.keepMethod(of: packet)
         let isStored = cold.handshake.expirySeconds > 0
         if isStored { session.pointee.flags.insert(.hasExpiry) }

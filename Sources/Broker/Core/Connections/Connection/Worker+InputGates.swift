@@ -2,17 +2,24 @@ import Base
 import MQTT
 import Policy
 
-/// Delays the handling of packets that must wait. See `LargePacketGate` and `PacketOrder`.
+/// Delays the packets that must wait. See `Uploads`, `LargePacketGate` and `PacketOrder`.
 extension Worker {
     /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
     /// not, the connection is paused.
     @inline(never)
     func admitLargePacket(size: Int, received: Int, _ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live else { return true }
-        let isAdmitted = largePackets.admit(
-            session.ref, size: size, received: received,
-            budget: LargePacketGate.budget(limits, overload.pressure), now: now)
-        return isAdmitted || !beginYield(session)
+        let isReady =
+            received == size
+            && (size <= LargePacketGate.smallBytesMax
+                || largePackets.admit(session, size: size, now: now))
+        if isReady {
+            if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
+            return true
+        }
+        let isCharged = uploads.admit(
+            session, size: size, received: received, tenants, limits, now: now)
+        return isCharged && received < size || !beginYield(session)
     }
 
     /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection, or
@@ -45,6 +52,7 @@ extension Worker {
             }
         }
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
+        if now >= uploads.nextReview { reviewUploads() }
     }
 
     private func resumeOrderedInput() {
@@ -59,20 +67,29 @@ extension Worker {
     }
 
     private func reviewLargePackets() {
-        let (resumed, stalled) = largePackets.review(
-            budget: LargePacketGate.budget(limits, overload.pressure), now: now,
+        let resumed = largePackets.review(
+            now: now,
             committing: client.largeBatchBytes(at: now),
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0
                     || hasUnroutedPublishes(session.pointee.publisherHash)
-            }, isPaused: { find($0)?.pointee.pause.isPaused ?? false })
+            })
         for waiting in resumed {
             withSession(waiting) { session in resumeInput(session, from: .yield) }
         }
-        for sender in stalled {
+    }
+
+    private func reviewUploads() {
+        for admitted in uploads.admitWaiting(tenants, limits, now: now) {
+            withSession(admitted) { session in resumeInput(session, from: .yield) }
+        }
+        for sender in uploads.silentSenders(now: now) {
             withSession(sender) { session in
-                let text = "a large packet is arriving too slowly while others wait for memory"
+                guard !session.pointee.pause.isPaused,
+                    !port.hasUnreadInput(session.pointee.connection)
+                else { return }
+                let text = "a large packet has stopped arriving while others wait for memory"
                 disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: text)),
                     because: EventCause(text, "limits.memory"))

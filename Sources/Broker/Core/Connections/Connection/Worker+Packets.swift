@@ -106,7 +106,7 @@ extension Worker {
             return true
         }
         let size = header.totalSize
-        return size > LargePacketGate.smallBytesMax
+        return size > Uploads.bytesMin
             && !admitLargePacket(size: size, received: size, session)
     }
 
@@ -114,7 +114,7 @@ extension Worker {
     private func handleIncompletePacket(size: Int, received: Int, _ session: SessionHandle) {
         if session.pointee.phase == .awaitsConnect {
             session.pointee.cold?.handshake.recordPartialPacket()
-        } else if size > LargePacketGate.smallBytesMax {
+        } else if size > Uploads.bytesMin {
             _ = admitLargePacket(size: size, received: received, session)
         }
     }

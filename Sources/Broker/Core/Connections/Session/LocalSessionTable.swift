@@ -12,6 +12,8 @@ struct LocalSessionTable: ~Copyable {
     private(set) var nextGeneration: UInt32
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
+    /// The topics, properties and payloads of the sessions' wills.
+    var willBytes = 0
     private var coldStateCount = 0
     private(set) var countByListener = CounterRow()
     private(set) var received = TrafficCounters()

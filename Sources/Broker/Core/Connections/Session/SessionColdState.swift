@@ -38,7 +38,8 @@ final class SessionColdState {
     /// connected session can free it.
     var isUnused: Bool {
         let hasProtocolState =
-            will.message != nil || handshake.packet != nil || !inboundAliases.isEmpty
+            will.message != nil || will.chargedBytes > 0 || handshake.packet != nil
+            || !inboundAliases.isEmpty
             || outboundAliases != nil || expiryOverride != nil || authentication.isInUse
             || peer?.isRelayed == true
         let hasWork =

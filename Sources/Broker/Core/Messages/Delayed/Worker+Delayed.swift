@@ -61,7 +61,11 @@ extension Worker {
             dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
         } else if nodeLoad.isDiskFull {
             dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)
-        } else if insertTerms(tenant).tenantLevel != .withinLimit {
+        } else if !mayGrow(tenant) {
+            dropDelayed(command.envelope, tenant, .memoryPressure, .memoryShare)
+        } else if !backlogAllowance(tenant).hasRoom(
+            besidesDelayed: tenants[tenant].pointee.account[.delayed])
+        {
             dropDelayed(command.envelope, tenant, .queueBudget, backlogAllowance(tenant).cause)
         } else {
             return true

@@ -163,6 +163,9 @@ extension AdminHandler {
         snapshot[.memoryColdStates] =
             UInt64(clamping: worker.sessions.coldStateBytes)
             + worker.metrics.storedLive * UInt64(StoredState.byteCount)
+        snapshot[.memoryWills] = UInt64(clamping: worker.sessions.willBytes)
+        snapshot[.memoryMessages] = UInt64(clamping: worker.output.memory.recordBytes)
+        snapshot[.memoryStoreChanges] = UInt64(clamping: worker.host.layerBytes)
         snapshot[.memoryTimers] = UInt64(worker.timers.byteCount)
         snapshot[.memorySubscriptions] = UInt64(worker.filters.byteCount)
         snapshot[.memoryRouteCache] = UInt64(worker.routing.cacheBytes)
@@ -172,6 +175,7 @@ extension AdminHandler {
             if let inbox = machine as? InboxMachine {
                 snapshot[.memoryOwners] += UInt64(inbox.ownerBytes)
                 snapshot[.memoryStoredSessions] += UInt64(inbox.recordBytes)
+                snapshot[.memoryStoredParts] += UInt64(clamping: inbox.partBytes)
             } else if let retain = machine as? RetainMachine {
                 snapshot[.memoryRetained] += UInt64(retain.byteCount)
             } else if let dist = machine as? DistMachine {

@@ -10,6 +10,8 @@ final class RetainTask {
     var reservedBytes = 0
     /// The exhausted tenant resource, if any. The message may then only replace an existing one.
     var exhausted: ResourceType?
+    /// Whether that is the tenant's share of the memory or the disk, and not its quota.
+    var isShareExhausted = false
     /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
     var replacedWill: (bucket: UInt16, deadline: Instant)?
 
@@ -36,5 +38,12 @@ extension RetainTask {
         guard case .admin = origin else { return false }
         let message = Message(record: record.bytes, tenant: tenant, block: record)
         return message.publisher.elementsEqual(RetainOnlyPublisher.clientID)
+    }
+}
+
+extension RetainTask {
+    var refusalCause: EventCause? {
+        guard isShareExhausted else { return exhausted?.cause }
+        return exhausted == .totalRetainTopics ? .memoryShare : .diskShare
     }
 }

@@ -104,6 +104,14 @@ extension Worker {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
             }
         }
+        if task.exhausted == nil {
+            if growth > 0, !backlogAllowance(task.tenant).hasDiskSpace {
+                task.exhausted = .totalRetainMessageSpaceBytes
+            } else if replaced == nil, !mayGrow(task.tenant) {
+                task.exhausted = .totalRetainTopics
+            }
+            task.isShareExhausted = task.exhausted != nil
+        }
         if task.exhausted == nil { task.publish.coveredBytes = task.record.count }
     }
 
@@ -111,7 +119,10 @@ extension Worker {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         let publisher = message.publisher
         events.report(.outOfTenantResource, task.tenant) {
-            record(task.tenant, [UInt8](publisher)) {
+            record(
+                task.tenant, [UInt8](publisher),
+                because: task.isShareExhausted ? task.refusalCause : nil
+            ) {
                 .session(.outOfTenantResource(resource: resource))
             }
         }
@@ -206,7 +217,7 @@ extension Worker {
         let topic = message.topicText
         let isRefused = reason != .storeError
         let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
-        let cause = reason == .retainRefused ? task.exhausted?.cause : nil
+        let cause = reason == .retainRefused ? task.refusalCause : nil
         countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
             record(task.tenant, [UInt8](message.publisher), because: cause) {
                 isRefused

@@ -5,7 +5,7 @@ extension EventCause {
     /// Why a filter of a SUBSCRIBE or UNSUBSCRIBE was rejected with `code`.
     static func filterRefusal(_ code: ReasonCode, exhausted: ResourceType?) -> EventCause {
         if let exhausted, code == .quotaExceeded || code == .implementationSpecificError {
-            return exhausted.cause
+            return exhausted.growthCause
         }
         let causes: [ReasonCode: EventCause] = [
             .quotaExceeded: EventCause(

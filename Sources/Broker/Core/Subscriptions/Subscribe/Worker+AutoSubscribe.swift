@@ -57,7 +57,8 @@ extension Worker {
         if let resource = task.refusedFor ?? task.exhausted, codes.contains(.quotaExceeded) {
             reportRefusedFilters(task, session)
             refuseConnect(
-                session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)))
+                session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)),
+                because: resource.growthCause)
         } else if codes.contains(.implementationSpecificError) || codes.contains(.unspecifiedError)
         {
             reportRefusedFilters(task, session)

@@ -66,6 +66,12 @@ extension Worker {
     /// Counts a transient session's new subscription against the tenant's quotas. Returns the
     /// exhausted quota, or nil on success.
     func takeSubscription(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
+        let exhausted = mayGrow(session.pointee.tenant) ? takeQuota(filter, session) : .memoryShare
+        if exhausted == nil { chargeClient(WorkerLimits.subscriptionBytes + filter.count, session) }
+        return exhausted
+    }
+
+    private func takeQuota(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
         let tenant = session.pointee.tenant
         guard take(.totalTransientSubscriptions, 1, tenant) else {
             return .totalTransientSubscriptions
@@ -79,6 +85,7 @@ extension Worker {
     }
 
     func giveBackSubscription(_ filter: [UInt8], _ session: SessionHandle) {
+        chargeClient(-WorkerLimits.subscriptionBytes - filter.count, session)
         tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
         if SharedName.hasPrefix(filter) {
             tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
@@ -92,6 +99,10 @@ extension Worker {
         _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
     ) -> Bool {
         let tenant = session.pointee.tenant
+        guard mayGrow(tenant) else {
+            task.exhausted = .memoryShare
+            return false
+        }
         let settings = tenants[tenant]
         let isShared = SharedName.hasPrefix(task.entries[position].filter)
         if settings.pointee.settings.totalPersistentSubscriptions != 0 {

@@ -35,6 +35,9 @@ struct MemoryAccount: ~Copyable {
     /// The size of the messages in the queues of clean sessions, each counted in full.
     private(set) var queuedBytes = 0
 
+    /// The size of the records that are charged here.
+    var recordBytes: Int { lines.reduce(0) { $0 + $1.records.byteCount } }
+
     deinit { for line in lines { line.records.close() } }
 
     mutating func charge(_ record: SharedBlock, to tenant: TenantSlot) {
@@ -108,8 +111,9 @@ struct MemoryAccount: ~Copyable {
             let change =
                 lines[index].records.byteCount + lines[index].otherBytes - lines[index].published
             if change != 0 {
-                let before = tenants[tenant].pointee.account.addBufferedBytes(change)
-                load.recordBuffers(from: before, to: before + change)
+                let account = tenants[tenant].pointee.account
+                account.adjust(.totalSessionMemoryBytes, by: change)
+                load.charge(change, .buffers, to: account)
                 lines[index].published += change
             }
             let verdict = tenants.memoryVerdict(tenant, load.shares(limits))

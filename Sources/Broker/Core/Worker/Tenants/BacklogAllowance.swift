@@ -25,19 +25,29 @@ package struct BacklogAllowance: Equatable {
     /// The bytes that the tenant may still add.
     private let room: Int
     private let isLimitedByQuota: Bool
+    private let lacksMemory: Bool
+    /// Whether the tenant is within its share of the disk, with all that it stores.
+    package let hasDiskSpace: Bool
 
-    /// `used` is the tenant's stored bytes. A `quota` of 0 is unlimited.
-    package init(used: Int, quota: Int, _ space: NodeLoad.QueueSpace) {
+    /// `used` is what the tenant has queued, of all its bytes `onDisk`. Quota 0 is unlimited.
+    package init(
+        used: Int, quota: Int, _ space: NodeLoad.QueueSpace, onDisk: Int = 0,
+        lacksMemory: Bool = false
+    ) {
+        self.lacksMemory = lacksMemory
         let left = min(space.left, .max / Self.refusalFactor)
         let guaranteed = min(space.budget / Self.guaranteedDivisor, Self.guaranteedBytesMax)
         // What the tenant adds also reduces what is left.
-        var room = max((Self.factor * left - used) / (Self.factor + 1), guaranteed - used)
+        let diskLeft = min(space.diskLeft, .max / Self.refusalFactor)
+        let share = min(Self.factor * left - used, Self.factor * diskLeft - onDisk)
+        var room = max(share / (Self.factor + 1), guaranteed - used)
+        hasDiskSpace = onDisk < max(Self.factor * diskLeft, guaranteed)
         isLimitedByQuota = quota > 0 && quota - used <= room
         if isLimitedByQuota { room = quota - used }
         self.room = room
         queueBytesMax = UInt64(max(room, 0) * Self.factor)
         guard room <= 0 else {
-            level = .withinLimit
+            level = lacksMemory ? .atLimit : .withinLimit
             return
         }
         let exceedsQuota = quota > 0 && used - quota >= quota / 4
@@ -51,9 +61,15 @@ package struct BacklogAllowance: Equatable {
             <= room
     }
 
+    /// Delayed messages may wait for months, so they leave at least as much room as they take.
+    package func hasRoom(besidesDelayed bytes: Int) -> Bool {
+        level == .withinLimit && bytes < room
+    }
+
     /// Names the limit that stops the tenant's queues first.
     var cause: EventCause {
-        isLimitedByQuota
+        if lacksMemory { return .memoryShare }
+        return isLimitedByQuota
             ? EventCause(
                 "the tenant's quota has too little space for the queued messages",
                 "TotalPersistentSessionSpaceBytes")

@@ -15,8 +15,10 @@ struct TenantRegistry: ~Copyable {
     private let store: TenantStore
     private let accounts: TenantAccountTable
     private let gate: ResourceGate
+    private let load: NodeLoad
     /// The usage that this worker's range replicas have counted since `publishUsage`.
     private let ledger: UsageLedger
+    var replicaMemory = ReplicaMemory()
     private var settingChangesSeen: UInt64 = 0
     private var debugged: Set<TenantSlot> = []
     /// Whether any tenant is in debug mode. Per-message events are built only then.
@@ -33,6 +35,7 @@ struct TenantRegistry: ~Copyable {
     init(_ options: WorkerOptions, ledger: UsageLedger) {
         store = options.tenants
         accounts = options.accounts
+        load = options.load
         gate = ResourceGate(options.throttler)
         self.ledger = ledger
         _ = register(.standard)
@@ -171,7 +174,9 @@ struct TenantRegistry: ~Copyable {
         let record = cache[slot]
         return BacklogAllowance(
             used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
-            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space)
+            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space,
+            onDisk: record.pointee.account.diskBytes,
+            lacksMemory: record.pointee.account.stopped.contains(.offlineQueues))
     }
 
     /// Whether an embedding program has installed a throttler.
@@ -192,6 +197,8 @@ struct TenantRegistry: ~Copyable {
             return .totalSessionMemoryBytes
         }
         session.pointee.flags.insert(.tenantCounted)
+        load.charge(
+            Self.fixedBytes(session) + Self.socketBytes, .clients, to: cache[slot].pointee.account)
         return nil
     }
 
@@ -199,9 +206,15 @@ struct TenantRegistry: ~Copyable {
     func giveBackConnection(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
+        let will = session.pointee.cold?.will.takeCharge() ?? 0
+        load.charge(
+            -Self.fixedBytes(session) - Self.socketBytes - will, .clients,
+            to: cache[session.pointee.tenant].pointee.account)
         giveBack(.totalConnections, 1, session.pointee.tenant)
         giveBack(.totalSessionMemoryBytes, Self.fixedBytes(session), session.pointee.tenant)
     }
+
+    private static var socketBytes: Int { NodeLoad.kernelBytesPerConnection }
 
     /// The memory of a session without its queue. It does not change after CONNECT.
     private static func fixedBytes(_ session: SessionHandle) -> Int {
@@ -214,7 +227,7 @@ struct TenantRegistry: ~Copyable {
     func memoryVerdict(_ slot: TenantSlot, _ shares: MemoryShares) -> MemoryShares.Verdict {
         let record = cache[slot]
         return shares.verdict(
-            buffered: record.pointee.account.bufferedBytes,
+            buffered: record.pointee.account.bufferedBytes, of: record.pointee.account[.memory],
             used: record.pointee.account.used(.totalSessionMemoryBytes),
             quota: record.pointee.settings.totalSessionMemoryBytes)
     }
@@ -233,6 +246,11 @@ struct TenantRegistry: ~Copyable {
             account.adjust(.totalSharedSubscriptions, by: changes.sharedSubscriptions)
             account.adjust(.totalRetainTopics, by: changes.retainedTopics)
             account.adjust(.totalRetainMessageSpaceBytes, by: changes.retainedBytes)
+            if changes.delayedBytes != 0 { account.add(changes.delayedBytes, to: .delayed) }
+            if changes.otherDiskBytes != 0 { account.add(changes.otherDiskBytes, to: .otherDisk) }
+            nodeLoad.charge(changes.memoryBytes, .replicas, to: account)
+            nodeLoad.charge(changes.indexBytes, .queueIndexes, to: account)
+            replicaMemory.add(changes.memoryBytes)
         }
     }
 }

@@ -21,7 +21,9 @@ extension Worker {
 
     /// Reports a rejection caused by an exhausted resource. The caller must respond to the packet.
     func reportExhausted(_ resource: ResourceType, _ session: SessionHandle) {
-        report(.outOfTenantResource, session) {
+        report(
+            .outOfTenantResource, session, because: resource == .memoryShare ? .memoryShare : nil
+        ) {
             .session(.outOfTenantResource(resource: resource))
         }
     }

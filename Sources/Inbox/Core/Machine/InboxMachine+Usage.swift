@@ -1,0 +1,53 @@
+import Base
+import KV
+
+/// Charges records, wills and streams to their tenants. Queues and bodies charge themselves.
+extension InboxMachine {
+    /// A record's slots in the hash table and the timer queue.
+    private static var slotBytes: Int { 16 }
+    /// The allocator's padding of its names, and a typical login.
+    private static var paddingBytes: Int { 16 }
+    /// The `SessionExtras` and `SessionParts` that hold a will.
+    private static var willMemoryBytes: Int { 368 }
+
+    /// The charged memory that `recordBytes` does not include.
+    package var partBytes: Int {
+        let charged = tenantCounts.reduce(0) {
+            $0 + $1.line.amounts.memoryBytes + $1.line.amounts.indexBytes
+        }
+        return charged - sessions.count * (MemoryLayout<Session>.stride + Self.slotBytes)
+    }
+
+    /// Adds or removes the charge for a record, with its will and its stream.
+    func countRecord(_ index: Int32, _ sign: Int) {
+        let session = sessions[index]
+        let names = session.pointee.bytes.clientID.count + session.pointee.bytes.principal.count
+        line(index).amounts.memoryBytes +=
+            sign * (MemoryLayout<Session>.stride + Self.slotBytes + Self.paddingBytes + names)
+        guard let extras = session.pointee.extras else { return }
+        if let will = extras.will { count(will, of: index, sign) }
+        line(index).amounts.otherDiskBytes += sign * (extras.stream?.chargedBytes ?? 0)
+    }
+
+    func setPrincipal(_ principal: [UInt8], of index: Int32) {
+        let change = principal.count - sessions[index].pointee.bytes.principal.count
+        if change != 0 { line(index).amounts.memoryBytes += change }
+        sessions[index].pointee.bytes.setPrincipal(principal)
+    }
+
+    func setWill(_ will: SessionExtras.Will?, of index: Int32) {
+        if let old = exchange(&extras(index).will, with: will) { count(old, of: index, -1) }
+        if let will { count(will, of: index, 1) }
+    }
+
+    private func count(_ will: SessionExtras.Will, of index: Int32, _ sign: Int) {
+        line(index).amounts.memoryBytes += sign * Self.willMemoryBytes
+        line(index).amounts.otherDiskBytes += sign * Int(will.byteCount)
+    }
+
+    /// A partition is charged when a segment ends, not for each message.
+    func charge(_ log: StreamLog, of index: Int32) {
+        let bytes = Int(log.bytes - log.open.bytes)
+        line(index).amounts.otherDiskBytes += bytes - exchange(&log.chargedBytes, with: bytes)
+    }
+}
