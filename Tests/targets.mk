@@ -74,7 +74,10 @@ end-to-end: deps .build-python/installed ## test the binary with Tests/System/En
 	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \
 		$(if $(FILTER),--pattern '$(FILTER)')
 
-.PHONY: measure-streams measure-delayed
+.PHONY: measure-streams measure-delayed measure-memory
+measure-memory: build ## compare the accounts of memory and disk with reality [PARTS='accounts limits queues downloads']
+	python3 -B Tests/System/EndToEnd/measure_memory.py $(PARTS)
+
 measure-streams: build ## measure a stream of 10 million messages [MESSAGES=n]
 	python3 -B Tests/System/EndToEnd/measure_streams.py $(MESSAGES)
 

@@ -131,6 +131,43 @@ struct PagingTests {
         #expect(pair.leader.store.count == 4)
     }
 
+    @Test("offline queues keep no index, and packing them changes no row", arguments: 0..<6)
+    func parked(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        var clients = try (0..<4).map { try offline("device-\($0)", limits) }
+        var sent = 0
+        func insert(_ count: Int, size: Int = 0, expiry: UInt32? = nil) {
+            pair.insert(
+                sent..<sent + count, to: clients, limits: limits, size: size, expiry: expiry)
+            sent += count
+            for client in clients { pair.expectSame(client) }
+            pair.follower = pair.leader.rebuilt()
+        }
+        for _ in 0..<4 { insert(10 + random.below(150), size: random.below(900)) }
+        // Only the largest queue has an object.
+        #expect(pair.leader.machine.metrics.queues == 1)
+        #expect(pair.leader.machine.metrics.queueBytes == 0)
+        #expect(pair.leader.show(clients[2])?.queuedMessages == UInt32(sent))
+        if seed % 3 == 1 { insert(3, size: 200_000) }
+        if seed % 3 == 2 { insert(1, expiry: 3_600) }
+        insert(300)
+        for index in clients.indices {
+            try pair.connect(&clients[index], limits: limits)
+            #expect(pair.drain(clients[index]) == Array(0..<sent))
+        }
+        #expect(pair.leader.machine.queueTotals.bytes == 0)
+        #expect(pair.leader.machine.holdings.allSatisfy { $0.amounts.indexBytes == 0 })
+    }
+
+    @Test("a message expires behind the messages of a parked queue")
+    func expiryWhileParked() throws {
+        let clients = [try offline("anna", limits), try offline("ben", limits)]
+        pair.insert(0..<20, to: clients, limits: limits)
+        pair.insert(20..<25, to: clients, limits: limits, expiry: 5)
+        pair.pass(seconds: 7)
+        #expect(clients.map { pair.leader.show($0)?.queuedMessages } == [20, 20])
+    }
+
     @Test("a large message stays one shared body while its entries are paged")
     func sharedBodies() throws {
         let limits = QueueLimits(messagesMax: 16, bytesMax: 0, policy: .backpressure)

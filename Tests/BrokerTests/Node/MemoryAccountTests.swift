@@ -33,6 +33,15 @@ struct MemoryAccountTests {
         #expect(verdicts([1, 0], other: 900, measured: .high) == ["high", "high"])
     }
 
+    @Test("the largest tenant stops growing while others have room")
+    func growth() {
+        var limits = NodeLimits()
+        limits.memory = 1_000 << 20
+        let shares = MemoryShares(
+            limits, buffered: 0, charged: 600 << 20, squares: 0, other: 700 << 20, measured: .none)
+        #expect([450, 150, 0].map { shares.mayGrow($0 << 20) } == [false, true, true])
+    }
+
     @Test(
         "readers share one copy of a large message, which is released with the last",
         arguments: [false, true])
