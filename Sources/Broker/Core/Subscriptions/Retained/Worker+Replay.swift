@@ -135,6 +135,8 @@ extension Worker {
     private func queryPage(_ task: ReplayTask, _ room: Int, _ session: SessionHandle) {
         let slot = session.pointee.tenant
         guard replays.queries.hasRoom(slot) else {
+            // Further SUBSCRIBE packets wait too, which bounds this backlog.
+            task.charge = subscribing.charge(1, to: slot)
             return replays.queries.wait(task, of: slot, now: now)
         }
         let tenant = tenants.name(of: session.pointee.tenant)
@@ -172,6 +174,7 @@ extension Worker {
         }
         for _ in 0..<WorkerLimits.replayQueriesMax {
             guard let task = replays.queries.next(now: now) else { break }
+            subscribing.release(&task.charge)
             guard !task.isCancelled, let session = find(task.session),
                 session.pointee.phase == .live
             else { continue }
