@@ -16,4 +16,14 @@ struct StreamQuotaTests {
         smaller.bytes /= 2
         try quota.check(smaller, replacing: streams[1], among: streams)
     }
+
+    @Test("a tenant's own key leaves a fifth of the budget")
+    func share() throws {
+        let quota = StreamQuota(clusterBytes: 100 << 20, tenantBytes: 0, isTenantsRequest: true)
+        var stream = StoredStream("a", in: .standard, number: 1, topics: ["#"])
+        stream.bytes = 80 << 20
+        try quota.check(stream, replacing: nil, among: [])
+        stream.bytes += 1
+        #expect(throws: QueueError.self) { try quota.check(stream, replacing: nil, among: []) }
+    }
 }

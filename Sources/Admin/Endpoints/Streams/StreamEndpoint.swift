@@ -73,7 +73,10 @@ enum StreamEndpoint {
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
-        let (status, isNew) = try await run(request) { try $0.put(record, if: condition) }
+        let isLimited = request.caller.tenant != nil
+        let (status, isNew) = try await run(request) {
+            try $0.put(record, if: condition, isTenantsRequest: isLimited)
+        }
         return .versioned(json(status), status.revision, status: isNew ? .created : .ok)
     }
 

@@ -34,7 +34,8 @@ package struct StoredStream: StoredRecord {
     package var keyLevel: Int?
     package var partitions = 1
     package var age = Duration.seconds(7 * 86_400)
-    package var bytes = 1 << 30
+    package var bytes = Self.defaultBytes
+    static var defaultBytes: Int { 1 << 30 }
     /// The record is a tombstone, and is removed after its partitions.
     package var isDeleted = false
 

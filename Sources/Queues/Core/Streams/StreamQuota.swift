@@ -7,7 +7,11 @@ package struct StreamQuota {
     /// 0 for no limit.
     let tenantBytes: Int
 
-    package init(clusterBytes: Int, tenantBytes: Int) {
+    /// The tenant's own key asks. Without a quota, it must leave room for other tenants.
+    let isTenantsRequest: Bool
+
+    package init(clusterBytes: Int, tenantBytes: Int, isTenantsRequest: Bool = false) {
+        self.isTenantsRequest = isTenantsRequest
         self.clusterBytes = clusterBytes
         self.tenantBytes = tenantBytes
     }
@@ -19,8 +23,14 @@ package struct StreamQuota {
         guard new.bytes > old?.bytes ?? 0 else { return }
         let cluster = all.filter { $0.key != new.key && !$0.isDeleted }
         let own = cluster.filter { $0.tenant == new.tenant }
+        let unused = cluster.reduce(clusterBytes) { $1.tenant == new.tenant ? $0 : $0 - $1.bytes }
+        // The budget of a small disk is exactly one default stream.
+        let isFirstDefault = own.isEmpty && new.bytes == StoredStream.defaultBytes
+        let share =
+            isTenantsRequest && tenantBytes == 0 && !isFirstDefault ? unused - unused / 5 : 0
         for (others, bytes, option) in [
             (own, tenantBytes, "TotalStreamBytes"), (cluster, clusterBytes, "limits.streamBytes"),
+            (own, share, "the tenant's share of limits.streamBytes"),
         ] {
             let left = max(others.reduce(bytes) { $0 - $1.bytes }, 0)
             guard bytes > 0, new.bytes > left else { continue }

@@ -28,7 +28,9 @@ package struct StreamAdministration {
     }
 
     /// Returns when the stream's routes hold on every node.
-    package func put(_ wanted: StoredStream, if condition: StoredChange.Condition)
+    package func put(
+        _ wanted: StoredStream, if condition: StoredChange.Condition, isTenantsRequest: Bool = false
+    )
         throws(QueueError)
         -> (status: StreamStatus, isNew: Bool)
     {
@@ -38,7 +40,9 @@ package struct StreamAdministration {
         else { throw QueueError(response) }
         let quota = StreamQuota(
             clusterBytes: budget,
-            tenantBytes: channel.configuration.tenants.settings(for: wanted.tenant).totalStreamBytes
+            tenantBytes: channel.configuration.tenants.settings(for: wanted.tenant)
+                .totalStreamBytes,
+            isTenantsRequest: isTenantsRequest
         )
         let (old, new, revision) = try channel.update(
             wanted.key, wanted.subject, if: condition, until: deadline
