@@ -56,7 +56,11 @@ struct ReleasedBytesTests {
         var state = AppliedState(range)
         state.version = version
         add("applied-state") { $0.append(state.row.value) }
-        add("range-report", RangeReport(range, holdings: [.init(tenant: [0x61])]).encode)
+        var holding = UsageLedger.Holding(tenant: [0x61])
+        if version < .definitions { holding.amounts.delayedBytes = 1 }
+        add("range-report") {
+            RangeReport(range, holdings: [holding]).encode(into: &$0, version: version)
+        }
         add("range-map") { RangeMapMessage.encode([range], into: &$0) }
         let envelope = CommandEnvelope(
             range: range.id, boundaryVersion: 1,

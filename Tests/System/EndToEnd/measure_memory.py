@@ -15,7 +15,7 @@ import socket
 import ssl
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import certificates
 import harness
@@ -45,16 +45,22 @@ def sample(node: harness.Node) -> list[float]:
             metrics.get('apus_tenant_disk_bytes{tenant="maker"}', 0)]
 
 
+def grow(state: State, step: Callable[[State], int], charged: int) -> int:
+    count = 0
+    while state.node.metrics().get(CHARGED, 0) < charged:
+        count += sum(step(state) for _ in range(1 + count // 2_000))
+    time.sleep(DECAY_SECONDS)
+    return count
+
+
 def accounts() -> Results:
     for name, step in (KINDS | {"upload of 60 kB": lambda state: state.begin_uploads(60_000)}).items():
         with harness.Cluster() as cluster:
             node = cluster.start(1, OPTIONS)[0]
             with contextlib.closing(State(node)) as state:
-                step(state)
-                before, count = sample(node), 0
-                while node.metrics().get(CHARGED, 0) < 32 * MIB:
-                    count += sum(step(state) for _ in range(10))
-                time.sleep(DECAY_SECONDS)
+                # The first use of the store and the allocator has a fixed cost.
+                grow(state, step, 8 * MIB)
+                before, count = sample(node), grow(state, step, 40 * MIB)
                 grown = [(new - old) / count for new, old in zip(sample(node), before, strict=True)]
             resident, charged, explained, files, stored = grown
             yield explained >= 0.85 * resident, (

@@ -84,7 +84,7 @@ class FullTenantTests(unittest.TestCase):
         state = self.enterContext(contextlib.closing(tenant_state.State(front)))
         filters = [f"%/{number}/" + "/".join(["level" * 6] * 7) for number in range(10)]
         wait_until(lambda: state.connect(filters) == 0, "the tenant is refused", 3 * harness.PATIENCE_SECONDS)
-        wait_until(lambda: "share of a node's memory" in front.log, "the log names the limit")
+        wait_until(lambda: "has used up its share" in front.log, "the log names the limit")
         self.assertTrue(tenant_state.is_served(front, "sensor"))
         self.assertEqual(front.ctl("clients", "expire", "--idle", "0s", "--tenant", "maker").returncode, 0)
         wait_until(lambda: gauge(store, "memory") < 1 << 20, "the state is released")
