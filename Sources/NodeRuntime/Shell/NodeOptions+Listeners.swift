@@ -115,7 +115,9 @@ extension NodeOptions {
         // A replica that receives a snapshot needs every log entry written in the meantime.
         let limit = configuration.limits.memory
         let memory = limit == 0 ? ProcessMemory.available ?? 0 : limit
-        consensus.logMemoryMax = max(consensus.logMemoryMax, memory / 8)
+        if memory > 0 {
+            consensus.logMemoryMax = min(max(consensus.logMemoryMax, memory / 8), memory / 6)
+        }
         let syncs: [(StoreKind, Bool)] = [
             (.dist, configuration.fsync.dist), (.inbox, configuration.fsync.inbox),
             (.retain, configuration.fsync.retain), (.system, configuration.fsync.system),

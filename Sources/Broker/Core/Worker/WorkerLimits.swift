@@ -46,7 +46,7 @@ package enum WorkerLimits {
     /// A tenant that may not grow can still resume a session with a will of this size.
     package static let resumedWillBytesMax = 4 << 10
     /// The memory of a clean session's subscription on its worker, besides the filter.
-    static let subscriptionBytes = 96
+    static let subscriptionBytes = 32
     /// The bytes of backlogs that one tenant's sessions may be fetching from storage on a worker.
     package static let storageReadBytesMax = 2 << 20
     /// How long the replays of one large retained message are collected for one insert.

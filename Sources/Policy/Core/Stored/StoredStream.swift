@@ -35,7 +35,7 @@ package struct StoredStream: StoredRecord {
     package var partitions = 1
     package var age = Duration.seconds(7 * 86_400)
     package var bytes = Self.defaultBytes
-    static var defaultBytes: Int { 1 << 30 }
+    package static var defaultBytes: Int { 1 << 30 }
     /// The record is a tombstone, and is removed after its partitions.
     package var isDeleted = false
 
