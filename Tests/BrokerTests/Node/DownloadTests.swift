@@ -1,0 +1,77 @@
+import Base
+import Broker
+import MQTT
+import Policy
+import Simulation
+import Testing
+
+@Suite("Large stored messages for slow clients")
+struct DownloadTests {
+    private func device(_ node: RefusalRig) throws -> RigWire {
+        let device = try node.subscriber { $0.properties.sessionExpiryInterval = 3_600 }
+        node.rig.rigWorkers[0].port[device.link.key]?.socketBytes = 0
+        return device
+    }
+
+    private func stall(_ node: RefusalRig) {
+        for _ in 0..<10 {
+            node.rig.skip(.milliseconds(60))
+            node.pass(5)
+        }
+    }
+
+    private func publish(_ payloads: [[UInt8]], _ node: RefusalRig) throws {
+        let publisher = try node.open("publisher")
+        for payload in payloads {
+            publisher.send(ClientPackets.publish("a", payload, qos: .atLeastOnce))
+            #expect(publisher.next()?.first == 0x40)
+        }
+    }
+
+    @Test(
+        "a client that stalls again and again holds one piece, and gets every byte",
+        arguments: 0..<4)
+    func stalls(seed: UInt64) throws {
+        let node = try RefusalRig(workers: 2) {
+            $0.lateMailPercent = 10
+            $0.hostFaultPercent = Int(seed)
+            $0.splitsMax = 8
+        }
+        var random = SeededRandom(seed: seed)
+        let device = try device(node)
+        let payloads = [700_000, 5, 66_000, 300_000].map { size in
+            (0..<size + random.below(999)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        }
+        try publish(payloads, node)
+        var received: [[UInt8]] = []
+        for _ in 0..<200 where received.count < payloads.count {
+            stall(node)
+            #expect(node.rig.accounts.account(of: .standard).bufferedBytes <= 64 << 10)
+            device.send([0xC0, 0])
+            for _ in 0...random.below(20) {
+                device.read()
+                node.pass(1)
+            }
+            while let (payload, packetID) = device.waitingDelivery() {
+                received.append(payload)
+                device.send([0x40, 2] + packetID)
+            }
+        }
+        let isComplete = received == payloads
+        #expect(isComplete)
+    }
+
+    @Test("small messages wait on disk for a client that does not read")
+    func chunks() throws {
+        let node = try RefusalRig()
+        let device = try device(node)
+        try publish((0..<200).map { [UInt8](repeating: $0, count: 4_000) }, node)
+        stall(node)
+        #expect(node.rig.accounts.account(of: .standard).bufferedBytes < 80 << 10)
+        for number in UInt8(0)..<200 {
+            let (payload, packetID) = try #require(device.delivery())
+            #expect(payload.first == number)
+            device.send([0x40, 2] + packetID)
+        }
+    }
+}
