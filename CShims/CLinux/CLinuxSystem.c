@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -93,6 +94,11 @@ int apus_local_address(int descriptor, struct sockaddr_storage *address, uint32_
 int apus_peer_address(int descriptor, struct sockaddr_storage *address, uint32_t *size) {
     *size = sizeof *address;
     return checked(getpeername(descriptor, (struct sockaddr *)address, size));
+}
+
+int apus_unacknowledged_bytes(int descriptor) {
+    int count = 0;
+    return ioctl(descriptor, TIOCOUTQ, &count) == 0 ? count : -errno;
 }
 
 int apus_set_option(int descriptor, int level, int name, int value) {

@@ -54,7 +54,7 @@ extension EventLoop {
     package func outputCount(_ connection: ConnectionID) -> Int {
         guard let record = table.find(connection) else { return 0 }
         guard record.pointee.flags.contains(.hasGap) else { return record.pointee.outputCount }
-        return record.pointee.outputCount + behindGap(record).pointee.outputCount
+        return countAroundGap(record)
     }
 
     /// The memory that a connection's output holds, apart from shared blocks. Nil unless the output
@@ -102,8 +102,24 @@ extension EventLoop {
     package func claimOutput(
         _ connection: ConnectionID, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer {
-        guard let found = findOpen(connection) else { return scratchRoom(count) }
-        let record = writable(found)
+        guard let record = table.find(connection),
+            record.pointee.flags.intersection([.announced, .closing, .hasGap]) == .announced
+        else { return claimBehindGap(connection, count) }
+        return claim(count, in: record)
+    }
+
+    @inline(never)
+    private func claimBehindGap(_ connection: ConnectionID, _ count: Int)
+        -> UnsafeMutableRawBufferPointer
+    {
+        guard let record = findOpen(connection) else { return scratchRoom(count) }
+        return claim(count, in: behindGap(record))
+    }
+
+    @inline(__always)
+    private func claim(_ count: Int, in record: UnsafeMutablePointer<ConnectionRecord>)
+        -> UnsafeMutableRawBufferPointer
+    {
         invariant(!record.pointee.flags.contains(.claimed), "output is claimed twice")
         record.pointee.flags.insert(.claimed)
         let tail = record.pointee.outputTail
@@ -116,9 +132,25 @@ extension EventLoop {
     /// Commits the first `count` claimed bytes as output and releases the rest. On a closing
     /// connection, a commit still takes effect until `closed` has returned.
     package func commitOutput(_ connection: ConnectionID, _ count: Int) {
-        guard let found = table.find(connection) else { return }
-        let record = writable(found)
-        guard record.pointee.flags.contains(.claimed) else { return }
+        guard let record = table.find(connection) else { return }
+        guard record.pointee.flags.contains(.claimed) else {
+            return commitBehindGap(connection, count, record)
+        }
+        commit(connection, count, in: record)
+    }
+
+    @inline(never)
+    private func commitBehindGap(
+        _ connection: ConnectionID, _ count: Int, _ record: UnsafeMutablePointer<ConnectionRecord>
+    ) {
+        let behind = writable(record)
+        if behind.pointee.flags.contains(.claimed) { commit(connection, count, in: behind) }
+    }
+
+    @inline(__always)
+    private func commit(
+        _ connection: ConnectionID, _ count: Int, in record: UnsafeMutablePointer<ConnectionRecord>
+    ) {
         record.pointee.flags.remove(.claimed)
         let segment = segments[pointer: record.pointee.outputTail]
         invariant(count >= 0 && count <= segment.pointee.room, "more committed than claimed")

@@ -1,5 +1,4 @@
 import CLinux
-import Glibc
 
 /// Access for a handler that tunes its own connections.
 extension EventLoop {
@@ -11,8 +10,7 @@ extension EventLoop {
     /// The output that the kernel holds because the peer has not acknowledged it.
     package func kernelOutputCount(_ connection: ConnectionID) -> Int {
         guard let descriptor = socketDescriptor(of: connection) else { return 0 }
-        var count: Int32 = 0
-        return ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 ? Int(count) : 0
+        return max(Int(apus_unacknowledged_bytes(descriptor)), 0)
     }
 
     /// Sets `TCP_NOTSENT_LOWAT`. A Unix socket has no such option, and stays as it is.

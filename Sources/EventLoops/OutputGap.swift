@@ -85,6 +85,11 @@ extension EventLoop {
         return gap.behind
     }
 
+    @inline(never)
+    func countAroundGap(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int {
+        record.pointee.outputCount + behindGap(record).pointee.outputCount
+    }
+
     /// Joins the two chains. Returns the bytes that the caller must add to the output's count.
     func closeGap(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int {
         let behind = behindGap(record).pointee

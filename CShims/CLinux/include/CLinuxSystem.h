@@ -53,6 +53,8 @@ int apus_accept(int listener, struct sockaddr_storage *peer, uint32_t *size);
 int apus_local_address(int descriptor, struct sockaddr_storage *address, uint32_t *size);
 int apus_peer_address(int descriptor, struct sockaddr_storage *address, uint32_t *size);
 int apus_set_option(int descriptor, int level, int name, int value);
+// The bytes in a socket's send queue.
+int apus_unacknowledged_bytes(int descriptor);
 int apus_socket_error(int descriptor);
 int apus_shutdown_read(int descriptor);
 int apus_shutdown_write(int descriptor);
