@@ -50,6 +50,7 @@ package final class PeerDirectory: Sendable {
 
     private let nodes = Guarded<[NodeID: Node]>([:])
     private let nodeRegistry = Guarded(NodeRegistry())
+    private let ownStops = Guarded(StoppedTenants())
 
     package init() {}
 
@@ -91,6 +92,13 @@ package final class PeerDirectory: Sendable {
         return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
     }
 
+    /// What this node tells the others.
+    package var ownStoppedTenants: StoppedTenants {
+        get { ownStops.withLock { $0 } }
+        set { ownStops.withLock { $0 = newValue } }
+    }
+
+    /// What the others tell this node.
     package var stoppedTenants: StoppedTenants {
         members(where: \.storesData).values.filter(\.isAlive).reduce(into: StoppedTenants()) {
             $0.formUnion($1.stoppedTenants)

@@ -67,7 +67,7 @@ extension NodeOptions {
             var own = own
             if !isFront, peerDirectory.hasFrontNodes { own.storage = load.storage(limits.current) }
             own.isDiskFull = !isFront && load.isOwnDiskFull
-            if !isFront { own.stoppedTenants = load.stoppedTenants.withLock { $0 } }
+            if !isFront { own.stoppedTenants = peerDirectory.ownStoppedTenants }
             return NodeMetadataKeys.list(own, load)
         }
         options.awaitsMetadata = { load.awaitsPeerStorage }

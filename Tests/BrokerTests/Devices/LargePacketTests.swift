@@ -7,10 +7,10 @@ import Testing
 
 @Suite("Large packets")
 struct LargePacketTests {
-    /// A node whose budget for large packets is 2 MiB.
-    private func smallNode() throws -> RefusalRig {
+    /// Uploads get 40 % of the memory, which by default is 2 MiB here.
+    private func smallNode(memory: Int = 5 << 20) throws -> RefusalRig {
         var limits = NodeLimits()
-        limits.memory = 32 << 20
+        limits.memory = memory
         return try RefusalRig(workers: 2) { $0.limits = NodeLimitStore(limits) }
     }
 
@@ -25,7 +25,7 @@ struct LargePacketTests {
 
     @Test("a packet of 8 MiB reaches a persistent session, even if it exceeds the budget")
     func passes() throws {
-        let node = try smallNode()
+        let node = try smallNode(memory: 16 << 20)
         let subscriber = try node.subscriber(to: 1) { $0.properties.sessionExpiryInterval = 60 }
         let publisher = try node.open("publisher")
         let size = (8 << 20) - 16
@@ -72,7 +72,9 @@ struct LargePacketTests {
         node.pass()
         #expect(node.rig.isOpen(stalled.link))
         let other = try node.open("other", to: 1)
-        other.send(packet)
+        other.send(Array(packet[..<1_000]))
+        node.pass(5)
+        other.send(Array(packet[1_000...]))
         other.expectResponses(.puback(0x10))
         stalled.expectResponses(.disconnect(0x89), .closed)
     }

@@ -52,6 +52,7 @@ package final class NodeLoad: Sendable {
         case unownedBytes
         /// The part of the charged uploads that has not arrived.
         case promisedBytes
+        case waitingUploads
         case workersWithCause
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
@@ -61,8 +62,6 @@ package final class NodeLoad: Sendable {
     private let connects = SharedBucket()
     let drainDisconnects = SharedBucket()
     let redirected = RedirectedClients()
-    /// What this node tells the others.
-    package let stoppedTenants = Guarded(StoppedTenants())
 
     package init() {}
 
@@ -242,6 +241,9 @@ package final class NodeLoad: Sendable {
 
     func promise(_ bytes: Int) { add(bytes, to: .promisedBytes) }
 
+    func countWaitingUploads(_ change: Int) { add(change, to: .waitingUploads) }
+
+    var hasWaitingUploads: Bool { signed(.waitingUploads) > 0 }
     var hasUploads: Bool { signed(.promisedBytes) > 0 }
 
     private func add(_ change: Int, to cell: Cell) {

@@ -106,7 +106,7 @@ extension Worker {
             return true
         }
         let size = header.totalSize
-        return size > Uploads.bytesMin
+        return size > Uploads.bytesMin && (size > LargePacketGate.smallBytesMax || !uploads.isEmpty)
             && !admitLargePacket(size: size, received: size, session)
     }
 

@@ -44,6 +44,7 @@ struct Uploads {
         var packet = known ?? Packet(tenant: tenant, size: size, progressedAt: now)
         if known == nil, waiting.contains(tenant) || !charge(&packet, tenants, limits) {
             waiting.append(ref, for: tenant)
+            load.countWaitingUploads(1)
             nextReview = min(nextReview, now + Self.pollInterval)
         }
         if let missing = packet.missing, size - received < missing {
@@ -51,6 +52,7 @@ struct Uploads {
             packet.missing = size - received
             packet.progressedAt = now
         }
+        nextReview = min(nextReview, now + Self.silenceCheckInterval)
         packets[ref] = packet
         return packet.missing != nil
     }
@@ -87,6 +89,7 @@ struct Uploads {
         _ tenants: borrowing TenantRegistry, _ limits: NodeLimits, now: Instant
     ) -> [SessionRef] {
         var admitted: [SessionRef] = []
+        let waitingBefore = waiting.count
         var line = exchange(&waiting, with: TenantRotation())
         var hasMore = true
         while hasMore {
@@ -100,14 +103,16 @@ struct Uploads {
             }
             hasMore = next != nil
         }
+        load.countWaitingUploads(line.count - waitingBefore)
         waiting = line
-        nextReview = waiting.isEmpty ? .distantFuture : now + Self.pollInterval
+        let interval = waiting.isEmpty ? Self.silenceCheckInterval : Self.pollInterval
+        nextReview = packets.isEmpty ? .distantFuture : now + interval
         return admitted
     }
 
     /// The senders that hold memory for which others wait, and send nothing.
     mutating func silentSenders(now: Instant) -> [SessionRef] {
-        guard !waiting.isEmpty, now >= nextSilenceCheck else { return [] }
+        guard load.hasWaitingUploads, now >= nextSilenceCheck else { return [] }
         nextSilenceCheck = now + Self.silenceCheckInterval
         return packets.filter { $1.missing ?? 0 > 0 && now - $1.progressedAt >= Self.silenceMax }
             .keys.sorted { $0.index < $1.index }

@@ -36,7 +36,7 @@ extension Worker {
             }
         }
         overload.hasStoppedTenants = !local.isEmpty || !remote.isEmpty
-        nodeLoad.stoppedTenants.withLock { $0 = local }
+        options.peerDirectory.ownStoppedTenants = local
     }
 
     /// Whether any tenant can be at its share of the memory.
