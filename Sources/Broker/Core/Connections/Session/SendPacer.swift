@@ -46,6 +46,9 @@ package struct SendPacer {
         openBytes = UInt32(clamping: Int(openBytes) &+ bytes)
     }
 
+    /// Keeps a message that took long to write from counting as recent throughput.
+    mutating func forget(bytes: Int) { openBytes -= min(openBytes, UInt32(clamping: bytes)) }
+
     /// Records that `count` messages were acknowledged and `open` remain in flight.
     package mutating func recordAcknowledged(_ count: Int, open: Int, now: Instant) {
         let before = period

@@ -249,7 +249,9 @@ extension Worker {
     /// is sent from the message's record, which all receivers share.
     private func writeLargePayload(_ message: inout Message, _ session: SessionHandle) {
         let payload = message.payload
-        if let download = session.pointee.stored?.download, download.position == 0 {
+        if session.pointee.windows.isStored, let download = session.pointee.stored?.download,
+            download.position == 0
+        {
             return beginDownload(download, payload: payload, session)
         }
         let connection = session.pointee.connection

@@ -49,6 +49,7 @@ final class Download {
         block.count <= heldBytesMax * max(block.references - 1, 1)
     }
 
+    var hasStalled: Bool { stalledAt > 0 }
     var isComplete: Bool { position == size }
     var cachedRecord: HeldRecord? { cache?.record }
 

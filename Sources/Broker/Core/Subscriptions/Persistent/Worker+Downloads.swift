@@ -66,7 +66,8 @@ extension Worker {
     }
 
     private func endDownload(_ session: SessionHandle) {
-        guard session.pointee.stored?.download.take() != nil else { return }
+        guard let download = session.pointee.stored?.download.take() else { return }
+        if download.hasStalled { session.pointee.windows.pacer.forget(bytes: download.size) }
         output.memory.charge(-Download.smallPieceBytes, to: session.pointee.tenant)
     }
 
