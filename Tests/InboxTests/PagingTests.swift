@@ -143,7 +143,7 @@ struct PagingTests {
             for client in clients { pair.expectSame(client) }
             pair.follower = pair.leader.rebuilt()
         }
-        for _ in 0..<4 { insert(10 + random.below(150), size: random.below(900)) }
+        for _ in 0..<4 { insert(10 + random.below(150), size: random.below(500)) }
         // Only the largest queue has an object.
         #expect(pair.leader.machine.metrics.queues == 1)
         #expect(pair.leader.machine.metrics.queueBytes == 0)
@@ -234,8 +234,8 @@ struct PagingTests {
         pair.follower = pair.leader.rebuilt()
         pair.insert(900..<1_100, to: [anna], limits: limits)
         pair.expectSame(anna)
-        // The meta and counters rows, and the blocks from 512 and 768.
-        #expect(pair.leader.store.count == 1_100 + 4)
+        // The meta and counters rows, and the blocks from 256, 512 and 768.
+        #expect(pair.leader.store.count == 1_100 + 5)
     }
 
     @Test("no summary is written before the cluster version allows it")

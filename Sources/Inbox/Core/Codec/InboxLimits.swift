@@ -163,6 +163,10 @@ package enum InboxLimits {
     /// Loading an index reads the messages too, so a queue with a larger one is not parked. A
     /// `PagedBlock` of such messages has no page break, which `PagedBlock.Builder` relies on.
     static let parkedMessageBytesMax = 2_000
+    /// Parking copies a shared message for each queue. That pays up to this size, and while
+    /// `InsertTerms.backlogBytesMax` shows that the tenant has 256 MiB of room.
+    static let parkedCopyBytesMax = 512
+    static let parkedCopyRoomMin: UInt64 = 1 << 30
     /// A drop-oldest queue is never paged if its message limit is at most this value.
     package static let unpagedDropOldestMax: UInt32 = 65_535
     /// A page of paged entries is full at this many entries or message bytes.

@@ -19,6 +19,14 @@ extension InboxMachine {
         var body: Int32 = -1
         var expiresAt: UInt64
         var isLeader: Bool
+
+        /// A parked queue needs its own copy of a shared message, which must be cheap.
+        var startsParking: Bool {
+            guard let terms = head.terms, expiresAt == 0 else { return false }
+            guard isShared else { return head.record.count <= InboxLimits.parkedMessageBytesMax }
+            return head.record.count <= InboxLimits.parkedCopyBytesMax
+                && terms.backlogBytesMax >= InboxLimits.parkedCopyRoomMin
+        }
     }
 
     func insert(_ fields: FieldReader, _ position: ApplyPosition, _ output: MachineOutput) {
@@ -279,8 +287,7 @@ extension InboxMachine {
             record.count <= InboxLimits.copiedMessageBytesMax
             || record.count * insertion.head.receiverCount <= InboxLimits.copiedFanOutBytesMax
         let mayPark =
-            mayPark(index) && insertion.head.terms != nil && insertion.expiresAt == 0
-            && record.count <= InboxLimits.parkedMessageBytesMax
+            mayPark(index) && insertion.startsParking
         let isShared = insertion.isShared && (placement == .resident && !mayPark || !isCopied)
         if isShared { retainBody(&insertion, for: index, output) }
         let entry = SessionQueue.Entry(
