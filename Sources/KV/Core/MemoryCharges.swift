@@ -14,12 +14,14 @@ package final class MemoryCharges {
 
     /// `bytes` may be negative.
     package func add(_ bytes: Int, to tenant: UnsafeRawBufferPointer) {
-        if last?.tenant.elementsEqual(tenant) != true {
-            let name = Array(tenant)
-            last = lines[name] ?? ledger.separateLine(of: name)
-            lines[name] = last
+        if let last, last.tenant.withUnsafeBytes({ KeyOrder.compare($0, tenant) == 0 }) {
+            return last.amounts.memoryBytes += bytes
         }
-        last?.amounts.memoryBytes += bytes
+        let name = Array(tenant)
+        let line = lines[name] ?? ledger.separateLine(of: name)
+        lines[name] = line
+        last = line
+        line.amounts.memoryBytes += bytes
     }
 
     package func releaseAll() {

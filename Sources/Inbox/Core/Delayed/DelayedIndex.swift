@@ -17,6 +17,9 @@ final class DelayedIndex {
     /// A chunk is split at this size, which bounds the entries that an insert moves.
     private static var chunkMax: Int { 256 }
 
+    /// A split leaves chunks half empty.
+    static var entryMemoryBytes: Int { 2 * MemoryLayout<Entry>.stride }
+
     private var chunks: [[Entry]] = []
     private(set) var count = 0
     private(set) var cost = 0

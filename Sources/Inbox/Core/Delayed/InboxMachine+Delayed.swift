@@ -52,7 +52,7 @@ extension InboxMachine {
         delayedBytes += cost
         line(index).amounts.storedBytes += cost
         line(index).amounts.delayedBytes += cost
-        line(index).amounts.memoryBytes += messages * MemoryLayout<DelayedIndex.Entry>.stride
+        line(index).amounts.memoryBytes += messages * DelayedIndex.entryMemoryBytes
     }
 
     /// Leaves the row with the message.

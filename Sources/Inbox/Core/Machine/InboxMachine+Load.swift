@@ -55,12 +55,7 @@ extension InboxMachine {
             sessions[index].pointee.subscriptionCount += 1
             subscriptionTotal += 1
             countSubscription(index, subscription.filter, 1)
-        case .entry:
-            loadEntry(index, suffix.u64(), &row)
-            if loading.isParked, let paged = sessions[index].pointee.queue?.paged, !paged.isParked {
-                paged.isParked = true
-                packLater(index)
-            }
+        case .entry: loadEntry(index, suffix.u64(), &row)
         case .inFlight: loadInFlight(index, suffix.u64(), &row)
         case .outbox: loadOutbox(index, suffix.u64(), &row)
         case .intent:
@@ -170,6 +165,12 @@ extension InboxMachine {
     }
 
     private func loadEntry(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
+        defer {
+            if loading.isParked, let paged = sessions[index].pointee.queue?.paged, !paged.isParked {
+                paged.isParked = true
+                packLater(index)
+            }
+        }
         var end = sequence
         if let ended = sessions[index].pointee.extras?.discarded?.sequences, ended.contains(end) {
             end = ended.upperBound

@@ -243,7 +243,9 @@ extension InboxMachine {
     func countSubscription(_ index: Int32, _ filter: [UInt8], _ change: Int) {
         let line = line(index)
         line.amounts.subscriptions += change
-        line.amounts.memoryBytes += change * (PackedSubscriptions.headBytes + filter.count)
+        // The allocator rounds up, and pages of subscriptions have spare room.
+        line.amounts.memoryBytes +=
+            change * ((PackedSubscriptions.headBytes + filter.count) * 5 / 4)
         if filter.first == 0x24,
             TopicPrefix(of: filter)?.isShared == true
         {

@@ -73,7 +73,7 @@ extension PagedBlock {
         init(after oldest: Sum = Sum()) { self.oldest = oldest }
 
         var count: Int { Int(oldest.count) + entries.count }
-        var memoryBytes: Int { entries.capacity * MemoryLayout<Entry>.stride }
+        var memoryBytes: Int { entries.count * MemoryLayout<Entry>.stride }
         var sum: Sum { entries.reduce(into: oldest) { $0.add($1) } }
 
         /// Returns the block that the entry completes, if it gets a row.

@@ -65,12 +65,12 @@ final class PagedEntries {
     }
 
     /// The object without its lists.
-    private static var objectBytes: Int { 192 }
+    private static var objectBytes: Int { 176 }
 
     var memoryBytes: Int {
-        Self.objectBytes + lastBlock.memoryBytes + recent.capacity
+        Self.objectBytes + lastBlock.memoryBytes + recent.count
             * MemoryLayout<SessionQueue.Entry>.stride
-            + sharedBodies.capacity * MemoryLayout<(UInt64, Int32)>.stride
+            + sharedBodies.count * MemoryLayout<(UInt64, Int32)>.stride
     }
 
     /// The number of paged entries, excluding the recent ones.

@@ -137,9 +137,9 @@ final class SessionQueue {
 
     @inline(__always)
     private func chargeIndex() {
-        let now = UInt32(
-            clamping: Self.objectBytes + entries.capacity * MemoryLayout<Entry>.stride
-                + (paged?.memoryBytes ?? 0))
+        let used = residentCount * MemoryLayout<Entry>.stride + (paged?.memoryBytes ?? 0)
+        // An array has half as much spare capacity on average.
+        let now = UInt32(clamping: Self.objectBytes + used + used / 2)
         if now != indexBytes {
             line.amounts.indexBytes += Int(now) - Int(exchange(&indexBytes, with: now))
         }
@@ -349,9 +349,9 @@ final class SessionQueue {
 
     /// Removes an entry. This invalidates the indices of the other entries.
     func remove(at index: Int) {
+        residentCount -= 1
         count(entries[index], -1)
         entries[index].flags |= Entry.gone
-        residentCount -= 1
         closeGaps()
     }
 
