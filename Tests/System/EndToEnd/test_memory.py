@@ -67,8 +67,14 @@ class SlowDeviceTests(harness.ClusterTest):
         cameras = [self.connect(self.node, user="cameras/camera") for _ in range(30)]
         for camera in cameras:
             camera.socket.sendall(picture[:90_000])
-        wait_until(lambda: gauge(self.node, "memory", "cameras") > 1_000_000)
+        wait_until(lambda: gauge(self.node, "memory", "cameras") > 800_000)
+        sensor = self.connect(self.node, user="cameras/sensor")
+        reading = packet(PUBLISH, prefixed("readings") + b"\0\1\0" + bytes(6_000), 2)
+        sensor.socket.sendall(reading[:3_000])
         self.assertEqual(self.connect(self.node).publish("pictures", bytes(1 << 20)), 16)
+        sensor.socket.sendall(reading[3_000:])
+        sensor.expect(PUBACK)
+        sensor.close()
         self.assertLess(gauge(self.node, "memory", "cameras"), 1_300_000)
         for camera in cameras:
             camera.socket.sendall(picture[90_000:])

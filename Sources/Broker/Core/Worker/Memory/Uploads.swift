@@ -42,7 +42,7 @@ struct Uploads {
         let (ref, tenant) = (session.ref, session.pointee.tenant)
         let known = packets[ref]
         var packet = known ?? Packet(tenant: tenant, size: size, progressedAt: now)
-        if known == nil, waiting.contains(tenant) || !charge(&packet, tenants, limits) {
+        if known == nil, !charge(&packet, passesOthers: waiting.contains(tenant), tenants, limits) {
             waiting.append(ref, for: tenant)
             load.countWaitingUploads(1)
             nextReview = min(nextReview, now + Self.pollInterval)
@@ -57,11 +57,20 @@ struct Uploads {
         return packet.missing != nil
     }
 
+    /// The larger a packet, the more its tenant's other uploads count against it. Large packets
+    /// thus leave room in which smaller ones can pass them.
+    private static func weigh(_ bytes: Int, against size: Int) -> Int {
+        func bits(_ size: Int) -> Int { Int.bitWidth - size.leadingZeroBitCount }
+        return bytes * bits(size) / bits(bytesMin)
+    }
+
     private func charge(
-        _ packet: inout Packet, _ tenants: borrowing TenantRegistry, _ limits: NodeLimits
+        _ packet: inout Packet, passesOthers: Bool = false, _ tenants: borrowing TenantRegistry,
+        _ limits: NodeLimits
     ) -> Bool {
         let record = tenants[packet.tenant]
-        let own = record.pointee.account[.uploads]
+        let own = Self.weigh(
+            record.pointee.account[.uploads], against: packet.size * (passesOthers ? 2 : 1))
         let quota = record.pointee.settings.totalSessionMemoryBytes
         let fitsQuota = quota == 0 || own == 0 || own + packet.size <= quota
         // A packet of any allowed size passes when it is alone.
