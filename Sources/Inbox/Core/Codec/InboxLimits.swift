@@ -101,6 +101,8 @@ package enum InboxLimits {
     /// The number of sessions after which one `expireTenant` command stops. A session with a long
     /// queue counts as several.
     package static let expireSessionsPerCommand = 256
+    /// It also stops while this many routes of the tenant's ended sessions await their removal.
+    static let expiringRoutesMax = 2_048
     /// The maximum number of items in one page of a listing, and the size in bytes after which a
     /// page ends.
     package static let listPageMax = 1000

@@ -13,8 +13,11 @@ extension InboxMachine {
         var (from, scanned, work) = (Int(command.firstBucket), 0, 0)
         var idle: [Int32] = []
         let tenant = tenants.find(command.tenant)
+        // Each subscription takes several times its memory until its route is removed.
+        var routes = version >= .definitions ? pendingRemovals(of: tenant) : 0
         while let bucket = sessions.firstOccupiedBucket(from: from) {
-            guard scanned < InboxLimits.listScanMax, work < InboxLimits.expireSessionsPerCommand
+            guard scanned < InboxLimits.listScanMax, work < InboxLimits.expireSessionsPerCommand,
+                routes < InboxLimits.expiringRoutesMax
             else {
                 next = bucket
                 break
@@ -25,6 +28,9 @@ extension InboxMachine {
                     isIdle(index, seconds: command.idleSeconds)
                 else { return }
                 idle.append(index)
+                if version >= .definitions {
+                    routes += Int(sessions[index].pointee.subscriptionCount)
+                }
                 work += 1 + Int(sessions[index].pointee.queue?.residentCount ?? 0) / 16
             }
             from = bucket + 1
@@ -38,6 +44,17 @@ extension InboxMachine {
         output.result.append(status: .ok)
         output.result.append(bigEndian: UInt32(idle.count))
         output.result.append(bigEndian: UInt32(next))
+    }
+
+    /// The routes of a tenant's ended sessions that have not been removed yet.
+    private func pendingRemovals(of tenant: UInt32?) -> Int {
+        work.reduce(0) { sum, index in
+            let session = sessions[index]
+            guard session.pointee.tenant == tenant, session.pointee.kind == .residue else {
+                return sum
+            }
+            return sum + (session.pointee.extras?.intents.count ?? 0)
+        }
     }
 
     /// Whether a record is a persistent session that has been offline for at least `seconds`. If
