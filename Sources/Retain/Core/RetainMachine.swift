@@ -294,8 +294,20 @@ package final class RetainMachine: RangeMachine {
         return holdings
     }
 
+    /// Bounds the pause for which a new index is built.
+    private static var rebuiltTopicsMax: Int { 100_000 }
+
     package func releaseIdleMemory() {
-        if !isBeingSplit { index.arena.releaseEmptyChunks() }
+        guard !isBeingSplit else { return }
+        index.arena.releaseEmptyChunks()
+        // A few topics can keep every chunk in use. Open pages have handles of the old index.
+        guard index.arena.touchedBytes > 2 * liveBytes + BlockArena.blockBytesMax,
+            index.count <= Self.rebuiltTopicsMax, openPages.isEmpty
+        else { return }
+        var rebuilt = TopicIndex(cacheBytes: cacheBytes)
+        var move = TopicMove(from: [], of: index)
+        while !move.advance(steps: .max, from: &index, to: &rebuilt) {}
+        index = rebuilt
     }
 
     package func releaseUsage() {
