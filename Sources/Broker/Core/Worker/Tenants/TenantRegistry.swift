@@ -251,6 +251,12 @@ struct TenantRegistry: ~Copyable {
             nodeLoad.charge(changes.memoryBytes, .replicas, to: account)
             nodeLoad.charge(changes.indexBytes, .queueIndexes, to: account)
             replicaMemory.add(changes.memoryBytes)
+            // Metrics list only the tenants that have a slot.
+            if changes.memoryBytes > 0, account[.replicas] > MemoryShares.freeBytes,
+                slot(of: name) == nil, hasRoom(for: name)
+            {
+                _ = register(name)
+            }
         }
     }
 }
