@@ -7,8 +7,11 @@ import Testing
 
 @Suite("Large stored messages for slow clients")
 struct DownloadTests {
-    private func device(_ node: RefusalRig) throws -> RigWire {
-        let device = try node.subscriber { $0.properties.sessionExpiryInterval = 3_600 }
+    private func device(_ node: RefusalRig, keepAlive: UInt16 = 0) throws -> RigWire {
+        let device = try node.subscriber {
+            $0.properties.sessionExpiryInterval = 3_600
+            $0.keepAlive = keepAlive
+        }
         node.rig.rigWorkers[0].port[device.link.key]?.socketBytes = 0
         return device
     }
@@ -59,6 +62,19 @@ struct DownloadTests {
         }
         let isComplete = received == payloads
         #expect(isComplete)
+    }
+
+    @Test("a client that only reads outlasts its keep alive")
+    func keepAlive() throws {
+        let node = try RefusalRig()
+        let device = try device(node, keepAlive: 60)
+        try publish([[UInt8](repeating: 7, count: 500_000)], node)
+        for _ in 0..<10 {
+            stall(node)
+            node.rig.skip(.seconds(20))
+            device.read()
+        }
+        #expect(device.delivery()?.payload.count == 500_000)
     }
 
     @Test("small messages wait on disk for a client that does not read")

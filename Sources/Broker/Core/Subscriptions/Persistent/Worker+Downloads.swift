@@ -59,6 +59,8 @@ extension Worker {
         guard let bytes = download.cachedBytes else { return }
         output.settle(session)
         output.stopWatching(session)
+        // A simple client cannot send PINGREQ while it reads a packet, but its reading shows life.
+        if download.hasStalled { session.pointee.lastReceived = now }
         download.advance(
             by: port.fillGap(session.pointee.connection, bytes, bufferedMax: bufferedMax))
         port.watchOutput(session.pointee.connection)
