@@ -86,7 +86,10 @@ def limits() -> Results:
 
 def queues() -> Results:
     def at_rest() -> int:
-        node.restart()
+        node.stop()
+        node.launch()
+        # A start reads every message of a short queue.
+        harness.wait_until(node.is_ready, "the node has loaded its queues", 1_800)
         time.sleep(DECAY_SECONDS)
         return int(measuring.memory_bytes(node))
 
