@@ -21,6 +21,7 @@ static const unsigned char openapi_fragments[] = {
 #embed "../../Sources/Admin/Resources/OpenAPI/bans.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/streams.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/backends.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/consumers.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/backup.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/keys.json" suffix(, 0, )
 #embed "../../Sources/Admin/Resources/OpenAPI/versions.json" suffix(, 0, )

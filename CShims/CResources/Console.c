@@ -23,6 +23,9 @@ static const apus_text_file console_files[] = {
     {"connector-fields.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/connector-fields.js" suffix(, 0)
     }},
+    {"dead-letters.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/dead-letters.js" suffix(, 0)
+    }},
     {"dialog.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/dialog.js" suffix(, 0)
     }},
@@ -101,8 +104,14 @@ static const apus_text_file console_files[] = {
     {"page-configuration.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-configuration.js" suffix(, 0)
     }},
+    {"page-consumers.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-consumers.js" suffix(, 0)
+    }},
     {"page-delayed.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-delayed.js" suffix(, 0)
+    }},
+    {"page-group.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-group.js" suffix(, 0)
     }},
     {"page-incidents.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-incidents.js" suffix(, 0)

@@ -1,5 +1,6 @@
 # Prometheus alert rules for Apus. They assume one scrape job for each cluster.
 # Adapt the latency thresholds to your disks and network.
+# The annotation `console` is the path of the page about an alert, on the HTTP port of any node.
 groups:
   - name: apus-availability
     rules:
@@ -63,6 +64,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped messages of {{ $labels.tenant }}: {{ $labels.reason }}."
           action: The log names the clients and the setting that applies.
+          console: "/#/drops?tenant={{ $labels.tenant }}"
       - alert: ApusSinkBehind
         expr: apus_sink_oldest_age_seconds > 300
         for: 1m
@@ -70,6 +72,7 @@ groups:
         annotations:
           summary: "The oldest message of sink {{ $labels.name }} is more than five minutes old."
           action: Run apus ctl sinks show. A full queue refuses or stops publishers.
+          console: "/#/sink?tenant={{ $labels.tenant }}&role={{ $labels.role }}&name={{ $labels.name }}"
       - alert: ApusSinkFailing
         expr: apus_sink_partitions_failing > 0
         for: 5m
@@ -77,6 +80,7 @@ groups:
         annotations:
           summary: "The {{ $labels.role }} {{ $labels.name }} is retrying or blocked."
           action: Read its last error with apus ctl sinks list or sources list.
+          console: "/#/sink?tenant={{ $labels.tenant }}&role={{ $labels.role }}&name={{ $labels.name }}"
       - alert: ApusSinkDeadLetters
         expr: apus_sink_dead_letters > 0
         for: 5m
@@ -84,6 +88,38 @@ groups:
         annotations:
           summary: "The {{ $labels.role }} {{ $labels.name }} has dead letters."
           action: Read their reasons with apus ctl sinks dead-letters, then replay or purge them.
+          console: "/#/sink?tenant={{ $labels.tenant }}&role={{ $labels.role }}&name={{ $labels.name }}"
+      - alert: ApusGroupStuck
+        expr: apus_group_stuck > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group {{ $labels.name }} of {{ $labels.tenant }} is held up by one message."
+          action: apus ctl consumers names the message. Fix the members, or run apus ctl groups skip.
+          console: "/#/group?tenant={{ $labels.tenant }}&group={{ $labels.name }}"
+      - alert: ApusGroupBehind
+        expr: apus_group_oldest_age_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The oldest message of the group {{ $labels.name }} of {{ $labels.tenant }} is more than five minutes old."
+          action: Run apus ctl consumers. Check that its members are online, or add some.
+          console: "/#/group?tenant={{ $labels.tenant }}&group={{ $labels.name }}"
+      - alert: ApusGroupDeadLetters
+        expr: apus_group_dead_letters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group {{ $labels.name }} of {{ $labels.tenant }} has dead letters."
+          action: Read their reasons with apus ctl groups dead-letters, then replay or purge them.
+          console: "/#/group?tenant={{ $labels.tenant }}&group={{ $labels.name }}"
+      - alert: ApusStreamReaderBehind
+        expr: apus_stream_reader_retention_percent >= 75
+        labels: {severity: warning}
+        annotations:
+          summary: "The stream {{ $labels.name }} of {{ $labels.tenant }} will soon trim unread messages."
+          action: Find the reader with apus ctl consumers. Let it catch up, raise the stream's keep, or remove it.
+          console: "/#/consumers?tenant={{ $labels.tenant }}&kind=reader&stream={{ $labels.name }}"
       - alert: ApusStreamUnavailable
         expr: apus_stream_partitions_unavailable > 0
         for: 1m
@@ -97,6 +133,7 @@ groups:
         annotations:
           summary: "A stream has trimmed messages before a client of {{ $labels.instance }} read them."
           action: Find the client by STREAM_GAP in the log. Raise the stream's keep.
+          console: "/#/consumers?kind=reader"
       - alert: ApusQueueNearlyFull
         expr: |
           increase(apus_events_total{event="QUEUE_NEARLY_FULL"}[15m]) > 0

@@ -81,7 +81,21 @@ struct ClientsCommand: ParsableCommand {
     /// `apus ctl clients top`.
     struct Top: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the clients with the most traffic since they connected.")
+            abstract: "List the clients with the most traffic, since they connected or right now.")
+
+        private static let totalColumns: CtlReport.Columns = [
+            "TENANT": "tenant", "CLIENT": "clientID", "USER": "user",
+            "MESSAGES-IN": "messagesIn", "MESSAGES-OUT": "messagesOut",
+            "BYTES-IN": "bytesIn", "BYTES-OUT": "bytesOut", "NODE": "node",
+            "CONNECTED": "connectedAt",
+        ]
+        private static let rateColumns: CtlReport.Columns = [
+            "TENANT": "tenant", "CLIENT": "clientID", "USER": "user", "PER-SECOND": "rate",
+            "NODE": "node", "CONNECTED": "connectedAt",
+        ]
+
+        @Flag(help: "Sort by how fast the counter rises now. It is measured for one second.")
+        var rate = false
 
         @OptionGroup var ranking: RankingOptions
         @OptionGroup var tenant: TenantsOption
@@ -90,17 +104,12 @@ struct ClientsCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("traffic").with([
                 "sort": ranking.sort.rawValue, "limit": "\(ranking.limit)",
+                "rate": rate ? "true" : nil,
             ])
             let response = try client.send(.get, tenant.add(to: path))
             let named = NodeNames.ifAllowed(client).apply(to: response)
             let table = CtlReport.table(
-                try named.items("items"),
-                [
-                    "TENANT": "tenant", "CLIENT": "clientID", "USER": "user",
-                    "MESSAGES-IN": "messagesIn", "MESSAGES-OUT": "messagesOut",
-                    "BYTES-IN": "bytesIn", "BYTES-OUT": "bytesOut", "NODE": "node",
-                    "CONNECTED": "connectedAt",
-                ])
+                try named.items("items"), rate ? Self.rateColumns : Self.totalColumns)
             let unknown = try client.warnings(ifUnknown: tenant.one.tenant)
             return CtlReport(json: response, text: table, notes: unknown + named.missingTraffic)
         }

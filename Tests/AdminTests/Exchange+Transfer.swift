@@ -10,6 +10,12 @@ extension Exchange {
 
     static let ofTraffic: [Exchange] = [
         Exchange("rankClients", 200), Exchange("rankClients", 400, query: "?sort=name"),
+        Exchange("rankClients", 200, query: "?rate=true"),
+        Exchange("listConsumers", 200), Exchange("listConsumers", 200, query: "?allTenants=true"),
+        Exchange("listConsumers", 200, query: "?kind=group&name=$share/team/jobs"),
+        Exchange("listConsumers", 400, query: "?kind=source"),
+        Exchange("listConsumers", 400, query: "?kind=group&stream=s"),
+        Exchange("listConsumers", 400, query: "?allTenants=true&name=kept"),
         Exchange("tenantUsage", 200, ["default"]), Exchange("tenantHistory", 200, ["default"]),
     ]
 }

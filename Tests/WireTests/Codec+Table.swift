@@ -62,6 +62,7 @@ extension Codec {
         all["QueueProgress"] = Codec(QueueProgress.decode)
         all["SearchResponse"] = Codec(SearchResponse.decode)
         all["GroupsResponse"] = Codec(GroupsResponse.decode)
+        all["BacklogPage"] = Codec(BacklogPage.decode)
         all["PeekResponse"] = Codec(PeekResponse.decode)
         all["RecordsResponse"] = Codec(RecordsResponse.decode)
         all["PartitionState"] = Codec(PartitionState.decode)

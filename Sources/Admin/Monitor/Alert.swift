@@ -1,14 +1,18 @@
 import Base
+import JSONCoding
 import Policy
 
 /// A condition that needs an operator. Where Prometheus has a rule for it, the name is the same.
 ///
 /// ```
-///   journal entry:  time: since | texts: name, summary, action, tenant | number: 1 if critical
+///   journal entry:  time: since | texts: name, summary, action, tenant, and then the consumer's
+///                   kind and name if it has one | number: 1 if critical
 /// ```
 struct Alert {
     let name, summary, action: String
     var tenant = ""
+    /// The group, sink or source that the alert is about, or the stream of a reader.
+    private var consumer: (kind: String, name: String)?
     var isCritical = false
     /// Milliseconds since 1970, or 0 if it is not known.
     var since: UInt64 = 0
@@ -21,6 +25,21 @@ struct Alert {
     init(_ entry: JournalEntry) {
         (name, summary, action) = (entry[text: 0], entry[text: 1], entry[text: 2])
         (tenant, isCritical, since) = (entry[text: 3], entry[number: 0] == 1, entry.time)
+        consumer = entry[text: 4].nonEmpty.map { ($0, entry[text: 5]) }
+    }
+
+    func about(_ kind: String, _ name: String) -> Alert {
+        var alert = self
+        alert.consumer = (kind, name)
+        return alert
+    }
+
+    var consumerJSON: JSONValue? {
+        consumer.map { kind, name in
+            JSONValue.fields([
+                "kind": .text(kind), kind == "reader" ? "stream" : "name": .nonEmpty(name),
+            ])
+        }
     }
 
     var critical: Alert {
@@ -30,7 +49,9 @@ struct Alert {
     }
 
     var entry: JournalEntry {
-        JournalEntry(
-            time: since, texts: [name, summary, action, tenant], numbers: [isCritical ? 1 : 0])
+        let link = consumer.map { [$0.kind, $0.name] } ?? []
+        return JournalEntry(
+            time: since, texts: [name, summary, action, tenant] + link,
+            numbers: [isCritical ? 1 : 0])
     }
 }

@@ -10,6 +10,10 @@ struct AlertRules {
     private static let rangesUsedPercentMax: UInt64 = 90
     /// A jump is a single event, so its alert stays long enough to be seen.
     private static let clockJumpMinutes = 60
+    /// Longer than a deployment of a group's members, or the restart of a sink's destination.
+    private static let behindSeconds: UInt64 = 300
+    /// Leaves the operator a quarter of the time for which a stream keeps its messages.
+    private static let retentionPercentMax: UInt64 = 75
 
     /// The drops that the broker causes, and not a client's options or the access rules.
     private static let lossReasons: [DropReason] = [
@@ -81,7 +85,8 @@ struct AlertRules {
         tracker.raise(
             Alert(
                 "StreamGaps", "A stream has trimmed messages before a client read them.",
-                "Find the client by STREAM_GAP in the log. Raise the stream's keep."),
+                "Find the client by STREAM_GAP in the log. Raise the stream's keep."
+            ).about("reader", ""),
             ifRisen: node[.streamGaps])
     }
 
@@ -185,9 +190,10 @@ struct AlertRules {
             func alert(_ name: String, _ state: String, _ action: String) -> Alert {
                 let subject = labels.dropFirst().joined(separator: " ")
                 return Alert(name, "The \(subject) \(state).", action, tenant: labels.first ?? "")
+                    .about(labels.dropFirst().first ?? "", labels.last ?? "")
             }
             switch reading.metric.name {
-            case "sink_oldest_age_seconds" where value > 300:
+            case "sink_oldest_age_seconds" where value > Self.behindSeconds:
                 let action = "Check its destination. A full queue refuses or stops publishers."
                 tracker.raise(alert("SinkBehind", "is more than 5 minutes behind", action))
             case "sink_partitions_failing":
@@ -208,8 +214,39 @@ struct AlertRules {
                     "WebhookEventsDiscarded", "Events for a webhook were discarded.",
                     "Check the webhook's receiver.")
                 tracker.raise(discarded, ifRisen: value)
-            default: return
+            default: checkConsumer(reading.metric.name, labels, value)
             }
+        }
+    }
+
+    /// The labels of `ConsumerMetrics` are the tenant, and the name of the group or the stream.
+    private mutating func checkConsumer(_ metric: String, _ labels: [String], _ value: UInt64) {
+        let tenant = labels.first ?? ""
+        let name = labels.last ?? ""
+        func group(_ alert: String, _ state: String, _ action: String) -> Alert {
+            Alert(
+                alert, "The group \(name) of tenant '\(tenant)' \(state).", action, tenant: tenant
+            )
+            .about("group", name)
+        }
+        switch metric {
+        case "group_stuck":
+            let action = "`apus ctl consumers` names the message. Fix the members, or skip it."
+            tracker.raise(group("GroupStuck", "is held up by one message", action))
+        case "group_oldest_age_seconds" where value > Self.behindSeconds:
+            let action = "Check that its members are online, or add some."
+            tracker.raise(group("GroupBehind", "is more than 5 minutes behind", action))
+        case "group_dead_letters":
+            let action = "Read their reasons, then replay or purge them."
+            tracker.raise(group("GroupDeadLetters", "has dead letters", action))
+        case "stream_reader_retention_percent" where value >= Self.retentionPercentMax:
+            let alert = Alert(
+                "StreamReaderBehind",
+                "The stream \(name) of tenant '\(tenant)' will soon trim unread messages.",
+                "Let the reader catch up, raise the stream's keep, or remove the reader.",
+                tenant: tenant)
+            tracker.raise(alert.about("reader", name))
+        default: return
         }
     }
 

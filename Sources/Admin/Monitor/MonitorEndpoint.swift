@@ -128,7 +128,7 @@ enum MonitorEndpoint {
                     "name": .text(alert.name), "summary": .text(alert.summary),
                     "severity": .text(alert.isCritical ? "critical" : "warning"),
                     "action": .text(alert.action), "tenant": .nonEmpty(alert.tenant),
-                    "since": .nonZero(alert.since),
+                    "since": .nonZero(alert.since), "consumer": alert.consumerJSON,
                 ])
         }
         return responses.response(["items": .list(items)])

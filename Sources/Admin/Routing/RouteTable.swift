@@ -23,6 +23,7 @@ package enum RouteTable {
         SinkEndpoint.routes,
         StreamEndpoint.routes,
         GroupEndpoint.routes,
+        ConsumerEndpoint.routes,
         DelayedEndpoint.routes,
         RequestEndpoint.routes,
         SparkplugEndpoint.routes,

@@ -6,7 +6,8 @@ import Policy
 /// Runs this node's `DefinitionSupervisor`. It begins before the node is ready, because readiness
 /// may wait for its repair.
 ///
-/// The supervising node also reports the streams' metrics. That blocks, so it has a second thread.
+/// The supervising node also reports the metrics of streams and of consumers. That blocks, so each
+/// has a thread, which starts with the first definition that it measures.
 package final class SupervisorThread: Sendable {
     private static let metricsInterval = Duration.seconds(2)
     /// How often it checks whether the loops have started.
@@ -43,6 +44,7 @@ package final class SupervisorThread: Sendable {
     private func supervise(_ channel: NodeChannel, _ onRepair: () -> Void) {
         var supervisor = DefinitionSupervisor()
         var measures = false
+        var watchesConsumers = false
         while !isStopping {
             let seen = channel.wakeup.count
             let due = supervisor.poll(
@@ -52,6 +54,11 @@ package final class SupervisorThread: Sendable {
             isSupervisor.withLock { $0 = supervisor.status.isSupervisor }
             if !measures, channel.configuration.snapshot.count(of: .stream) > 0 {
                 measures = DetachedThread.start(name: "apus-streams") { self.measure() }
+            }
+            if !watchesConsumers, measures || channel.configuration.snapshot.count(of: .group) > 0 {
+                watchesConsumers = DetachedThread.start(name: "apus-consumers") {
+                    self.measureConsumers()
+                }
             }
             channel.wakeup.wait(after: seen, until: due)
         }
@@ -66,6 +73,25 @@ package final class SupervisorThread: Sendable {
             let all = StreamAdministration(channel: channel).status(of: streams)
             metrics.report(all, to: gateway, at: channel.wallTime)
             ThreadPause.wait(for: Self.metricsInterval)
+        }
+    }
+
+    private func measureConsumers() {
+        guard let channel = try? NodeChannel(gateway) else { return }
+        let survey = ConsumerSurvey(ConsumerSelection(tenant: nil, limit: .max), channel)
+        var metrics = ConsumerMetrics()
+        while !isStopping {
+            let start = EventLoop.clock
+            let reports = isSupervisor.withLock { $0 }
+            metrics.report(
+                groups: reports ? survey.declaredGroups() : [],
+                readers: reports ? survey.readersOfEveryTenant() : [],
+                to: gateway.serviceMetrics)
+            let pause = (EventLoop.clock - start) * ConsumerLimits.pauseFactor
+            let end = start + min(max(pause, ConsumerLimits.pauseMin), ConsumerLimits.pauseMax)
+            repeat {
+                ThreadPause.wait(for: Self.metricsInterval)
+            } while !isStopping && EventLoop.clock < end
         }
     }
 }

@@ -37,6 +37,8 @@ struct MonitoringPageTests {
         }
         let sinks = (SinkMetrics.all + StreamMetrics.metrics).map(MetricFamily.init).map(row)
         text += table("### Sinks and sources", head, sinks)
+        let consumers = ConsumerMetrics.metrics.map(MetricFamily.init).map(row)
+        text += table("### Groups and stream readers", head, consumers)
         let owners = MetricTable.memoryRows.map { ["`\($0.name)`", $0.help] }
         text += table("## Memory owners", ["`owner`", "Memory"], owners)
         let reasons = DropReason.allCases.map { ["`\($0.name)`", $0.cause.text] }

@@ -23,12 +23,23 @@ class UsageTests(ConsoleTest):
         browser.expect("4 since start", ".tile")
         self.screenshots("usage")
         self.open("Clients", "Traffic")
+        browser.click("Since connecting")
         wait_until(lambda: browser.column("Client ID") == [MARKUP_ID, "camera"])
         browser.click("Bytes in")
         wait_until(lambda: browser.column("Client ID") == ["camera", MARKUP_ID])
         self.screenshots("traffic")
         browser.click("camera")
         browser.expect("1 message, 4.9 KiB")
+
+    def test_the_client_that_floods_now_comes_first(self):
+        earlier, flooding = self.connect(self.node, "earlier"), self.connect(self.node, "flooding")
+        for _ in range(5_000):
+            earlier.publish("flood", qos=0)
+        earlier.ping()
+        self.sign_in(self.tenant_key)
+        browser = self.open("Clients", "Traffic")
+        wait_until(lambda: flooding.publish("flood") and browser.column("Client ID") == ["flooding", "earlier"])
+        self.screenshots("traffic-now")
 
     def test_a_key_for_metrics_expires_and_cannot_sign_in(self):
         self.sign_in(self.cluster.key)

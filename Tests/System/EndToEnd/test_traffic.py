@@ -1,7 +1,9 @@
 """The traffic counters of clients, and the usage of tenants."""
 
+import contextlib
 import resource
 import struct
+import threading
 
 import harness
 from harness import wait_until
@@ -13,6 +15,23 @@ def burst(topic, qos, count, size):
     """Equal PUBLISH packets of MQTT 3.1.1. In one write, they take the batch paths."""
     bodies = [prefixed(topic) + struct.pack("!H", index + 1)[:2 * qos] + bytes(size) for index in range(count)]
     return b"".join(bytes([0x30 | qos << 1]) + varint(len(body)) + body for body in bodies)
+
+
+@contextlib.contextmanager
+def repeating(action):
+    """Calls `action` about 50 times a second, on a thread of its own."""
+    done = threading.Event()
+
+    def run():
+        while not done.wait(0.02):
+            action()
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
 
 
 class CounterTests(harness.ClusterTest):
@@ -58,6 +77,21 @@ class CounterTests(harness.ClusterTest):
                 clients[index].publish("a")
             items = node.api("GET", "/traffic?limit=3").json["items"]
             self.assertEqual([item["clientID"] for item in items], ["c8299", "c5", "c8250"])
+            with repeating(lambda: clients[8_290].publish("a")):
+                wait_until(lambda: '"c8290"' in node.api("GET", "/traffic?limit=1&rate=true").text)
+
+    def test_the_ranking_by_rate_ignores_earlier_traffic(self):
+        earlier, flooding = self.connect(self.node, "earlier"), self.connect(self.node, "flooding")
+        earlier.publish("a", bytes(200_000))
+
+        def ranking():
+            items = self.node.api("GET", "/traffic?sort=bytesIn&rate=true").json["items"]
+            return items[0]["rate"] > 0 and [(item["clientID"], item["rate"] > 0) for item in items[:2]]
+        with repeating(lambda: flooding.publish("a")):
+            self.assertEqual(wait_until(ranking), [("flooding", True), ("earlier", False)])
+            self.assertIn("PER-SECOND", self.node.ctl("clients", "top", "--rate").stdout)
+        first = self.node.api("GET", "/traffic?sort=bytesIn").json["items"][0]
+        self.assertEqual((first["clientID"], "rate" in first), ("earlier", False))
 
     def test_a_wrong_order_names_the_right_ones(self):
         self.assertIn("bytesOut", self.node.api("GET", "/traffic?sort=size").json["detail"])

@@ -299,3 +299,35 @@ tests:
       - expr: count by (job) (ALERTS{alertname="ApusStreamGaps", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_group_stuck{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_group_stuck{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusGroupStuck", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_group_oldest_age_seconds{job="bad", instance="bad"}', values: 0+60x20}
+      - {series: 'apus_group_oldest_age_seconds{job="good", instance="good"}', values: 200x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusGroupBehind", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_group_dead_letters{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_group_dead_letters{job="good", instance="good"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusGroupDeadLetters", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'apus_stream_reader_retention_percent{job="bad", instance="bad"}', values: 0+4x20}
+      - {series: 'apus_stream_reader_retention_percent{job="good", instance="good"}', values: 74x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusStreamReaderBehind", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]

@@ -35,8 +35,10 @@ enum RuleCheckEndpoint {
                     "valid": .flag(false), "error": located(error.detail), "warnings": .list([]),
                 ]
             }
+            // A trial of the stored rules uses the compiled ones, and need not parse them again.
+            let counted = draft == nil && question == nil ? try? stored?.record.table() : table
             return .fields([
-                "valid": .flag(true), "ruleCount": table.map { .integer($0.rules.count) },
+                "valid": .flag(true), "ruleCount": counted.map { .integer($0.rules.count) },
                 "warnings": .list(table.map(inspector.warnings)?.map(located) ?? []),
                 "trial": question?.answer(draft: table),
             ])

@@ -1,6 +1,7 @@
 import Base
 import JSONCoding
 import NodeAPI
+import Queues
 
 /// The endpoint that lists the connections with the most traffic in the whole cluster.
 ///
@@ -8,42 +9,69 @@ import NodeAPI
 enum RankingEndpoint {
     static let routes = [Route("GET", "/api/v1/traffic", role: .viewer, scope: .tenant, list)]
 
-    private typealias Entry = (node: NodeID, client: RankingPage.Client)
+    /// `rate` is in thousandths per second, and nil in a ranking by totals.
+    private typealias Entry = (node: NodeID, client: RankingPage.Client, rate: UInt64?)
 
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        var query = try query(request)
-        var responses = try await request.client.askEveryWorker(.ranking(query))
+        let query = try query(request)
+        if try request.flag("rate") == true { return try await byRate(query, request.client) }
         var best: [Entry] = []
-        while !responses.outcomes.isEmpty {
-            var unfinished: [(address: WorkerAddress, cell: UInt32)] = []
-            for case (let node, .ranking(let page)) in exchange(&responses.outcomes, with: []) {
-                best += page.clients.map { (node, $0) }
-                guard let cell = page.nextCell else { continue }
-                unfinished.append((WorkerAddress(node: node, worker: page.worker), cell))
-            }
-            best.sort { $0.client.traffic[query.counter] > $1.client.traffic[query.counter] }
-            best = Array(best.prefix(query.limit))
+        let responses = try await request.client.scanSessionTables { cell in
+            var next = query
+            next.cell = cell
             if best.count == query.limit, let last = best.last {
-                query.minimum = last.client.traffic[query.counter] &+ 1
+                next.minimum = last.client.traffic[query.counter] &+ 1
             }
-            let outcomes = try await request.client.map(unfinished) { [query] part in
-                var next = query
-                next.cell = part.cell
-                return await request.client.outcome(of: .ranking(next), at: part.address)
-            }
-            for (part, outcome) in zip(unfinished, outcomes) {
-                if let outcome {
-                    responses.outcomes.append((part.address.node, outcome))
-                } else {
-                    responses.unreachable.insert(part.address.node.rawValue)
-                }
+            return .ranking(next)
+        } visit: { node, outcome throws(Problem) in
+            guard case .ranking(let page) = outcome else { return }
+            let entries: [Entry] = page.clients.map { (node, $0, nil) }
+            best = top(best + entries, query)
+        }
+        return responses.response(["items": .list(best.map(json))])
+    }
+
+    /// Scans twice; see `TrafficBaseline`.
+    private static func byRate(_ query: RankingQuery, _ client: AdminClient)
+        async throws(Problem) -> APIResponse
+    {
+        let memory = BaselineMemory()
+        defer { withExtendedLifetime(memory) {} }
+        var parts: [(address: WorkerAddress, request: DiagnosticRequest)] = []
+        var responses = try await client.scanSessionTables { cell in
+            var next = query
+            next.cell = cell
+            return .baseline(next)
+        } visit: { node, outcome throws(Problem) in
+            guard case .baseline(let baseline) = outcome else { return }
+            try memory.take(baseline.byteCount)
+            let address = WorkerAddress(node: node, worker: baseline.worker)
+            parts.append((address, .rates(query, since: baseline)))
+        }
+        await client.pause(ConsumerLimits.rateWindow)
+        var best: [Entry] = []
+        for start in stride(from: 0, to: parts.count, by: DataLimits.concurrency) {
+            let batch = Array(parts[start...].prefix(DataLimits.concurrency))
+            try await client.askEach(batch, &responses)
+            for case (let node, .rates(let page, let rates)) in exchange(
+                &responses.outcomes, with: [])
+            {
+                let entries: [Entry] = zip(page.clients, rates).map { (node, $0, $1) }
+                best = top(best + entries, query)
             }
         }
         return responses.response(["items": .list(best.map(json))])
     }
 
+    private static func top(_ entries: [Entry], _ query: RankingQuery) -> [Entry] {
+        func rank(_ entry: Entry) -> (UInt64, UInt64) {
+            (entry.rate ?? 0, entry.client.traffic[query.counter])
+        }
+        return Array(entries.sorted { rank($0) > rank($1) }.prefix(query.limit))
+    }
+
     private static func query(_ request: AdminRequest) throws(Problem) -> RankingQuery {
-        try request.allowQuery("tenant", "allTenants", "sort", "limit")
+        try request.allowQuery("tenant", "allTenants", "sort", "rate", "limit")
         let sort = request.query("sort") ?? "messagesIn"
         guard let counter = Traffic.Counter.allCases.first(where: { "\($0)" == sort }) else {
             throw .badRequest(
@@ -60,6 +88,7 @@ enum RankingEndpoint {
             "tenant": .text(client.tenant), "clientID": .text(client.clientID),
             "user": .text(client.user), "connectedAt": .number(client.connectedAt),
             "node": .number(entry.node.rawValue),
+            "rate": entry.rate.map { .decimal((Double($0) / 100).rounded() / 10) },
         ])
     }
 }

@@ -16,7 +16,9 @@ const pathOf = (name) => `/groups/${segment(name)}`;
  */
 export async function askForGroup({ tenant, reload }, group) {
   const old = group && await get(pathOf(group.group), { tenant });
-  const { strategy = "balanced", keepWithoutMembers, maxAge, queueBytes } = old?.definition ?? {};
+  const {
+    strategy = "balanced", keepWithoutMembers, maxAge, queueBytes, maxDeliveries, ackTimeout,
+  } = old?.definition ?? {};
   openDialog({ title: group ? `Edit ${group.name}` : "Declare a group", action: "Save" }, [
     !group && [
       input("Name", "name", { required: true }, "Members subscribe to $share/NAME/FILTER."),
@@ -28,11 +30,19 @@ export async function askForGroup({ tenant, reload }, group) {
     grid("halves",
       input("Keep for", "maxAge", { value: maxAge, placeholder: "No limit" }),
       input("Keep at most", "queueBytes", { value: queueBytes, placeholder: "As for a session" })),
+    grid("halves",
+      input("Deliver at most", "maxDeliveries",
+        { value: maxDeliveries, type: "number", min: 2, max: 1000, placeholder: "No limit" },
+        "After this many deliveries, a message becomes a dead letter."),
+      input("Acknowledge within", "ackTimeout", { value: ackTimeout, placeholder: "No limit" },
+        "How long a member may hold a message, such as 30s.")),
   ], async (values) => {
     await request("PUT", pathOf(group?.group ?? values.name), { tenant }, {
       filter: group?.filter ?? values.filter, strategy: values.strategy,
       keepWithoutMembers: Boolean(values.keeps),
       maxAge: values.maxAge || undefined, queueBytes: values.queueBytes || undefined,
+      maxDeliveries: values.maxDeliveries ? Number(values.maxDeliveries) : undefined,
+      ackTimeout: values.ackTimeout || undefined,
     }, ifUnchanged(old?.revision));
     confirmChange("The group has been declared.");
     reload();
@@ -45,9 +55,12 @@ export async function askForGroup({ tenant, reload }, group) {
  */
 export function askToWithdraw({ tenant, reload }, { name, group, members, queuedMessages }) {
   openDialog({ title: "Make this group ordinary?", action: "Withdraw", isDestructive: true },
-    facts({ Group: mono(name), "Messages that are lost": count(members ? 0 : queuedMessages) }),
-    async () => {
-      await request("DELETE", pathOf(group), { tenant });
+    [
+      facts({ Group: mono(name), "Messages that are lost": count(members ? 0 : queuedMessages) }),
+      checkbox("Also discard its dead letters", "purge"),
+    ],
+    async ({ purge }) => {
+      await request("DELETE", pathOf(group), { tenant, purge: purge ? "true" : undefined });
       confirmChange("The declaration has been withdrawn.");
       reload();
     });

@@ -14,6 +14,7 @@ const paths = {
   drop: "M12 3c4 5 6 8 6 12a6 6 0 0 1-12 0c0-4 2-7 6-12z",
   shield: "M12 3l8 3c0 8-2 12-8 15-6-3-8-7-8-15zM9 12l2 2 4-5",
   key: "M3 16a4 4 0 1 0 8 0 4 4 0 0 0-8 0M10 13l9-9M16 7l3 3",
+  queue: "M3 8h4v8H3zM10 8h4v8h-4zM17 12h4M19 9l3 3-3 3",
   menu: "M4 6h16M4 12h16M4 18h16",
   plug: "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4",
   building: "M3 21h18M6 21V4h12v17M10 8h4M10 12h4M12 21v-4",

@@ -6,7 +6,7 @@ import { bytes, compact, count, plural } from "./format.js";
 import { HistoryCharts, sum } from "./history-charts.js";
 import { live } from "./live.js";
 import { clusterHealth, gapNotice, loadNodes } from "./nodes.js";
-import { alertTone } from "./page-alerts.js";
+import { alertLink, alertTone } from "./page-alerts.js";
 import { grid, link, tile } from "./widgets.js";
 
 const shownAlertsMax = 3;
@@ -35,8 +35,10 @@ export function overviewPage({ signal }) {
 function alertSummary(alerts) {
   return alerts.length > 0 && el("div", { class: `notice ${alertTone(alerts[0])}` },
     link("alerts", {}, el("strong", {}, plural(alerts.length, "alert"))),
-    alerts.slice(0, shownAlertsMax).map(({ nodeName: name, summary }) =>
-      el("div", {}, name && !summary.includes(name) && `${name}: `, summary)));
+    alerts.slice(0, shownAlertsMax).map((alert) => {
+      const { nodeName: name, summary } = alert;
+      return el("div", {}, name && !summary.includes(name) && `${name}: `, alertLink(alert));
+    }));
 }
 
 /**

@@ -1,31 +1,16 @@
 // Shared groups, and the sessions with the longest queues.
 
-import { segment } from "./api.js";
-import { clientColumn, numberColumn, statusColumn, textColumn } from "./columns.js";
-import { fill } from "./dom.js";
-import { bytes, count, plural } from "./format.js";
+import { numberColumn } from "./columns.js";
+import { bytes, count } from "./format.js";
 import { button } from "./forms.js";
 import { askForGroup, askToWithdraw } from "./group-form.js";
-import { queueTable } from "./message.js";
-import { pagedTable, readList, table } from "./table.js";
-import { badge, card, empty, errorNotice, link, mono, muted, row, stack } from "./widgets.js";
-
-/** The API does not sort by queue length, so the sessions are read in batches of this size. */
-const sessionsPerScan = 10000;
-const slowConsumersMax = 25;
-
-/** @type {Column<Session>[]} */
-const sessionColumns = [
-  clientColumn,
-  statusColumn,
-  textColumn("User", (session) => session.user),
-  numberColumn("Queued", (session) => session.queuedMessages),
-  numberColumn("Queue size", (session) => session.queuedBytes, bytes),
-];
+import { consumerTable } from "./page-consumers.js";
+import { pagedTable } from "./table.js";
+import { badge, card, link, mono, row } from "./widgets.js";
 
 /** @param {PageContext} context */
 export function queuesPage(context) {
-  const { tenant, reload } = context;
+  const { tenant, reload, signal } = context;
   /** @type {Column<Group>[]} */
   const columns = [
     ["Subscription", ({ name }) => link("group", { tenant, group: name }, mono(name)), "long",
@@ -44,41 +29,7 @@ export function queuesPage(context) {
   return [
     card({ title: "Shared groups", actions: row(declare, button("Refresh", reload)) },
       pagedTable("/groups", { tenant }, columns, "No client has a shared subscription.")),
-    card({ title: "Slow consumers" }, slowConsumers(tenant)),
-  ];
-}
-
-/** @param {string} tenant */
-function slowConsumers(tenant) {
-  const view = stack(empty("Loading…"));
-  /** @type {Session[]} */
-  let longest = [];
-  let scanned = 0;
-
-  /** @param {string} [from] */
-  async function scan(from) {
-    const { items, cursor } = await readList("/sessions", { tenant }, sessionsPerScan, from);
-    scanned += items.length;
-    longest = [...longest, ...items]
-      .filter((session) => session.queuedMessages > 0)
-      .sort((left, right) => right.queuedMessages - left.queuedMessages)
-      .slice(0, slowConsumersMax);
-    const scope = `${cursor ? "the first " : ""}${plural(scanned, "session")}`;
-    fill(view,
-      row(muted(`The longest queues among ${scope}.`),
-        cursor !== undefined && button("Scan more", () => scan(cursor))),
-      table(sessionColumns, longest, "No message is waiting in a queue."));
-  }
-
-  scan().catch((error) => fill(view, errorNotice(error)));
-  return view;
-}
-
-/** @param {PageContext} context */
-export function groupPage({ query: { group = "" }, tenant, reload }) {
-  return [
-    card({ title: ["Members of ", mono(group)], actions: button("Refresh", reload) },
-      pagedTable("/sessions", { tenant, filter: group }, sessionColumns, "No member found.")),
-    card({ title: "Backlog" }, queueTable(`/groups/${segment(group)}/queue`, tenant)),
+    card({ title: "Slow consumers" },
+      consumerTable({ tenant, kind: "session" }, "No message is waiting in a queue.", signal)),
   ];
 }

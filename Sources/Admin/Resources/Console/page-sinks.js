@@ -3,14 +3,14 @@
 import { get, request, segment } from "./api.js";
 import { tenantColumns } from "./columns.js";
 import { askForDefinition } from "./connector-editor.js";
-import { openDialog, showDialog } from "./dialog.js";
-import { compact, count, dateTime, duration, missing, plural } from "./format.js";
+import { deadLetterCard } from "./dead-letters.js";
+import { openDialog } from "./dialog.js";
+import { compact, count, dateTime, duration, missing } from "./format.js";
 import { button, checkbox } from "./forms.js";
 import { HistoryCharts } from "./history-charts.js";
 import { live } from "./live.js";
-import { payloadPreview, PayloadView } from "./payload.js";
-import { pagedTable, table } from "./table.js";
-import { confirmChange, toast } from "./toast.js";
+import { table } from "./table.js";
+import { confirmChange } from "./toast.js";
 import { badge, card, facts, link, mono, notice, row } from "./widgets.js";
 
 /** @type {Record<string, Tone>} */
@@ -45,14 +45,6 @@ const connectorCharts = [
     title: "Backlog", format: compact, leastMaximum: 4,
     series: () => [["messages", ({ gauges }) => gauges.backlog]],
   },
-];
-
-/** @type {Column<DeadLetter>[]} */
-const letterColumns = [
-  ["Published", (letter) => dateTime(letter.publishedAt), "nowrap"],
-  ["Topic", (letter) => mono(letter.topic)],
-  ["Reason", (letter) => mono(letter.reason)],
-  ["Payload", payloadPreview, "long"],
 ];
 
 /**
@@ -128,32 +120,11 @@ function actions(role, status, context) {
   ];
 }
 
-/**
- * @param {string} path
- * @param {PageContext} context
- */
-function letterActions(path, { tenant, reload }) {
-  async function show() {
-    const letter = await get(path, { tenant });
-    showDialog("Dead letter", facts({ Topic: mono(letter.topic), Reason: mono(letter.reason) }),
-      new PayloadView(letter).element);
-  }
-  const remove = () => openDialog(
-    { title: "Delete this dead letter?", action: "Delete", isDestructive: true }, [],
-    () => request("DELETE", path).then(reload));
-  return [
-    button("Show", show),
-    button("Send again", () => request("POST", `${path}/replay`).then(reload), needs("operator")),
-    button("Delete", remove, { ...needs("admin"), style: "danger" }),
-  ];
-}
-
 /** @param {PageContext} context */
 export function sinkPage(context) {
-  const { query, tenant, signal, reload } = context;
+  const { query, tenant, signal } = context;
   const role = query.role === "source" ? "source" : "sink";
   const path = pathOf(role, query.name ?? "");
-  const letters = `${path}/dead-letters`;
   /** @type {Column<ConnectorPartition>[]} */
   const columns = [
     ["Partition", (one) => count(one.partition), "number"],
@@ -170,29 +141,13 @@ export function sinkPage(context) {
       System: mono(`${status.kind} ${status.summary}`), Topics: mono(status.topics.join(" ")),
     }),
     table(columns, status.partitions, ""));
-  async function replay() {
-    const { replayed, remaining, kept } = await request("POST", `${letters}/replay`);
-    confirmChange(`${plural(replayed, "dead letter")} queued again.`);
-    if (kept) toast("warn", `${count(kept)} still cannot be published.`);
-    if (remaining > 0) toast("warn", `${count(remaining)} remain. Choose Replay again.`);
-    reload();
-  }
-  const purge = () => openDialog(
-    { title: "Delete all dead letters?", action: "Purge", isDestructive: true }, mono(query.name),
-    () => request("DELETE", letters).then(reload));
-  const buttons = row(
-    button("Replay", replay, needs("operator")),
-    button("Purge", purge, needs("admin")));
   const charts = new HistoryCharts(signal, { tenant }, `${path}/history`, connectorCharts);
-  /** @type {Column<DeadLetter>} */
-  const last = ["", ({ id }) => letterActions(`${letters}/${segment(id)}`, context), "actions"];
   return [
     live(signal, () => Promise.all([get(path, { tenant }), charts.load()]), ([status]) => {
       charts.draw();
       return render(status);
     }),
     charts.element,
-    card({ title: "Dead letters", actions: buttons },
-      pagedTable(letters, { tenant }, [...letterColumns, last], "There are no dead letters.")),
+    deadLetterCard({ name: query.name ?? "", path, needsCluster: true }, context),
   ];
 }

@@ -7,13 +7,15 @@ import { clientPage } from "./page-client.js";
 import { clientsPage } from "./page-clients.js";
 import { clusterPage, nodePage } from "./page-cluster.js";
 import { configurationPage } from "./page-configuration.js";
+import { consumersPage } from "./page-consumers.js";
+import { groupPage } from "./page-group.js";
 import { dropsPage, refusalsPage } from "./page-incidents.js";
 import { keysPage } from "./page-keys.js";
 import { logPage } from "./page-log.js";
 import { messagesPage } from "./page-messages.js";
 import { delayedPage } from "./page-delayed.js";
 import { overviewPage } from "./page-overview.js";
-import { groupPage, queuesPage } from "./page-queues.js";
+import { queuesPage } from "./page-queues.js";
 import { rangesPage } from "./page-ranges.js";
 import { retainedPage } from "./page-retained.js";
 import { clusterRulesPage, tenantRulesPage } from "./page-rules.js";
@@ -99,7 +101,7 @@ export const pages = [
   },
   {
     name: "traffic", title: "Traffic", parent: "clients", isTab: true,
-    summary: "Who has sent (in) or received (out) the most since connecting, on all nodes.",
+    summary: "Who sends (in) or receives (out) the most, on all nodes.",
     scope: "tenants", render: trafficPage,
   },
   {
@@ -113,8 +115,13 @@ export const pages = [
     scope: "tenant", render: queuesPage,
   },
   {
-    name: "group", title: "Shared group", parent: "clients",
-    summary: "The members and the backlog of one shared subscription.",
+    name: "consumers", title: "Consumers", icon: "queue",
+    summary: "How far behind each group, sink, stream reader and session is, and what blocks it.",
+    scope: "tenants", render: consumersPage,
+  },
+  {
+    name: "group", title: "Shared group", parent: "consumers",
+    summary: "The state, the members and the messages of one shared subscription.",
     scope: "tenant", render: groupPage,
   },
   {

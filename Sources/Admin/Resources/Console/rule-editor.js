@@ -76,7 +76,8 @@ export class RuleEditor {
     const { edits, draft } = this;
     const content = (draft.stored || draft.isChanged) && await draft.check().then((result) => [
       result.error ? this.remark("bad", result.error)
-        : row(badge("good", "valid"), muted(plural(result.ruleCount ?? 0, "rule"))),
+        : row(badge("good", "valid"),
+          result.ruleCount !== undefined && muted(plural(result.ruleCount, "rule"))),
       result.warnings.map((warning) => this.remark("warn", warning)),
     ], errorNotice);
     if (edits === this.edits) fill(this.verdict, content);

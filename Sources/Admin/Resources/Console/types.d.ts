@@ -63,7 +63,7 @@ interface Resources extends FromNode {
 }
 interface Alert extends FromNode {
   name: string; severity: "warning" | "critical"; summary: string; action: string; tenant?: string;
-  since?: number;
+  since?: number; consumer?: { kind: string; name?: string; stream?: string };
 }
 interface LogLine extends FromNode { time: number; level: string; text: string }
 interface NodeOption { name: string; value: string; isDefault: boolean; description: string }
@@ -122,7 +122,7 @@ interface Will {
 }
 interface Traffic { messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number }
 interface RankedClient extends Traffic {
-  tenant: string; clientID: string; user: string; connectedAt: number;
+  tenant: string; clientID: string; user: string; connectedAt: number; rate?: number;
 }
 interface SessionDetail extends Session {
   will?: Will; traffic?: Traffic; subscriptions: Subscription[];
@@ -131,6 +131,13 @@ interface Group {
   name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
   queuedMessages: number; queuedBytes: number; group: string; filter: string; strategy?: string;
 }
+interface Blocker { code: string; text: string; sequence?: number }
+interface Consumer {
+  kind: "group" | "sink" | "reader" | "session"; tenant: string; name: string; group?: string;
+  stream?: string; filter?: string; backlog?: number; backlogBytes?: number; rate?: number;
+  oldestAgeSeconds?: number; deadLetters?: number; retentionPercent?: number; blockedBy?: Blocker;
+}
+interface ConsumerList { items: Consumer[]; truncated: boolean; warnings: string[] }
 
 interface Payload { payload?: string; payloadBase64?: string; payloadBytes?: number }
 interface Message extends Payload {
@@ -258,4 +265,11 @@ interface Stream extends StreamSize {
     topics: string[]; key: string; partitions: number; keep: { age: string; bytes: string };
   };
   partitions: (StreamSize & { partition: number })[];
+  readers?: StreamReader[];
+  readersComplete?: boolean;
+}
+
+interface StreamReader {
+  kind: string; name: string; filter: string; connected: boolean; backlog?: number; lag?: number;
+  oldestAt?: number; gap: boolean;
 }

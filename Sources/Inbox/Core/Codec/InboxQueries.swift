@@ -21,6 +21,8 @@ package enum InboxQuery: Equatable, Sendable {
     case search(ListQuery, SessionCriteria)
     /// Lists the shared groups of a tenant in key order.
     case groups(ListQuery)
+    /// Returns a `BacklogPage`. From `ClusterVersion.definitions` on.
+    case backlogs(BacklogQuery)
     /// Returns the messages of a session's or a group's queue, from a sequence number on.
     case peek(SessionName, from: UInt64, limit: UInt32)
     /// Returns the state of the publish with this idempotency key.
@@ -49,6 +51,7 @@ package enum InboxQuery: Equatable, Sendable {
     case slice(SessionName, sequence: UInt64, offset: UInt32, count: UInt32)
 
     enum Kind: UInt8 {
+        case backlogs = 40
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
@@ -64,6 +67,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .progress: .progress
         case .outboxOutcome: .outboxOutcome
         case .groups: .groups
+        case .backlogs: .backlogs
         case .peek: .peek
         case .keyedPublish: .keyedPublish
         case .pendingWills: .pendingWills
@@ -92,6 +96,7 @@ package enum InboxQuery: Equatable, Sendable {
             list.encode(into: &writer)
             criteria.encode(into: &writer)
         case .groups(let list): list.encode(into: &writer)
+        case .backlogs(let query): query.encode(into: &writer)
         case .peek(let session, let first, let limit), .records(let session, let first, let limit):
             session.encode(into: &writer)
             writer.append(bigEndian: first)
@@ -136,6 +141,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .claim: .claim(ClaimQuery(&fields))
             case .search: .search(ListQuery(&fields), SessionCriteria(&fields))
             case .groups: .groups(ListQuery(&fields))
+            case .backlogs: .backlogs(BacklogQuery(&fields))
             case .peek: .peek(SessionName(&fields), from: fields.u64(), limit: fields.u32())
             case .keyedPublish: .keyedPublish(SessionName(&fields), key: fields.bytes16())
             case .pendingWills: .pendingWills(tenant: fields.bytes16(), bucket: fields.u16())

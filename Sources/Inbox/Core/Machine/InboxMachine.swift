@@ -197,6 +197,7 @@ package final class InboxMachine: RangeMachine {
             case .claim(let claim): self.claim(claim, ticket, output)
             case .search(let list, let criteria): search(list, criteria, ticket, output)
             case .groups(let list): groups(list, ticket, output)
+            case .backlogs(let query): backlogs(query, ticket, output)
             case .peek(let session, let first, let limit):
                 peek(session, from: first, limit: Int(limit), PendingPeek(ticket: ticket), output)
             case .records(let session, let first, let limit):

@@ -35,11 +35,40 @@ package enum DiagnosticRequest: Equatable, Sendable {
     case tenantMetrics(TenantName)
     /// See `TenantSample.history`.
     case tenantHistory(TenantName, from: UInt64)
+    /// The two steps of a ranking by rate; see `TrafficBaseline`.
+    case baseline(RankingQuery)
+    case rates(RankingQuery, since: TrafficBaseline)
+    case backlogs(ConnectionBacklogs.Query)
 
     private enum Kind: UInt8 {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
         case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
-        case traffic, ranking, tenantMetrics, tenantHistory
+        case traffic, ranking, tenantMetrics, tenantHistory, baseline, rates, backlogs
+    }
+
+    private var kind: Kind {
+        switch self {
+        case .check: .check
+        case .drops: .drops
+        case .tenants: .tenants
+        case .startTrace: .startTrace
+        case .readTrace: .readTrace
+        case .stopTrace: .stopTrace
+        case .recentDrops: .recentDrops
+        case .refusals: .refusals
+        case .usage: .usage
+        case .will: .will
+        case .startWatch: .startWatch
+        case .journal: .journal
+        case .lastSeen: .lastSeen
+        case .traffic: .traffic
+        case .ranking: .ranking
+        case .tenantMetrics: .tenantMetrics
+        case .tenantHistory: .tenantHistory
+        case .baseline: .baseline
+        case .rates: .rates
+        case .backlogs: .backlogs
+        }
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
@@ -48,67 +77,60 @@ package enum DiagnosticRequest: Equatable, Sendable {
         case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
         case .journal(.sinkSamples, _), .journal(.tenantSamples, _): .budgets
         case .traffic, .ranking, .tenantMetrics, .tenantHistory: .budgets
+        case .baseline, .rates, .backlogs: .definitions
         case .recentDrops, .refusals, .usage, .will, .startWatch, .journal, .lastSeen: .isolation
         }
     }
 
     func encode(into writer: inout ByteWriter) {
+        writer.append(kind.rawValue)
         switch self {
         case .check(let check):
-            writer.append(Kind.check.rawValue)
             check.encode(into: &writer)
         case .drops(let name, let topic, let publisher):
-            writer.append(Kind.drops.rawValue)
             writer.append(text: name.tenant.text)
             for field in [name.clientID, topic, publisher] {
                 writer.append(lengthPrefixed16: field)
             }
-        case .tenants: writer.append(Kind.tenants.rawValue)
+        case .tenants: break
         case .startTrace(let name, let options):
-            writer.append(Kind.startTrace.rawValue)
             name.encode(into: &writer)
             options.encode(into: &writer)
         case .readTrace(let name):
-            writer.append(Kind.readTrace.rawValue)
             name.encode(into: &writer)
         case .stopTrace(let name):
-            writer.append(Kind.stopTrace.rawValue)
             name.encode(into: &writer)
         case .recentDrops(let query):
-            writer.append(Kind.recentDrops.rawValue)
             query.encode(into: &writer)
         case .refusals(let query):
-            writer.append(Kind.refusals.rawValue)
             query.encode(into: &writer)
         case .usage(let start, let limit):
-            writer.append(Kind.usage.rawValue)
             writer.append(text: start)
             writer.append(amount: limit)
         case .lastSeen(let name):
-            writer.append(Kind.lastSeen.rawValue)
             name.encode(into: &writer)
         case .will(let name):
-            writer.append(Kind.will.rawValue)
             name.encode(into: &writer)
         case .startWatch(let name, let options):
-            writer.append(Kind.startWatch.rawValue)
             name.encode(into: &writer)
             options.encode(into: &writer)
         case .traffic(let name):
-            writer.append(Kind.traffic.rawValue)
             name.encode(into: &writer)
         case .ranking(let query):
-            writer.append(Kind.ranking.rawValue)
             query.encode(into: &writer)
         case .tenantMetrics(let tenant):
-            writer.append(Kind.tenantMetrics.rawValue)
             writer.append(text: tenant.text)
         case .tenantHistory(let tenant, let time):
-            writer.append(Kind.tenantHistory.rawValue)
             writer.append(text: tenant.text)
             writer.append(bigEndian: time)
+        case .baseline(let query):
+            query.encode(into: &writer)
+        case .rates(let query, let baseline):
+            query.encode(into: &writer)
+            baseline.encode(into: &writer)
+        case .backlogs(let query):
+            query.encode(into: &writer)
         case .journal(let topic, let time):
-            writer.append(Kind.journal.rawValue)
             writer.append(topic.rawValue)
             writer.append(bigEndian: time)
         }
@@ -140,6 +162,11 @@ package enum DiagnosticRequest: Equatable, Sendable {
         case .tenantMetrics: self = .tenantMetrics(try reader.tenant(bytes))
         case .tenantHistory:
             self = .tenantHistory(try reader.tenant(bytes), from: try reader.readUInt64(bytes))
+        case .baseline: self = .baseline(try RankingQuery(bytes, &reader))
+        case .rates:
+            self = .rates(
+                try RankingQuery(bytes, &reader), since: try TrafficBaseline(bytes, &reader))
+        case .backlogs: self = .backlogs(try ConnectionBacklogs.Query(bytes, &reader))
         case .journal:
             guard let topic = JournalEntry.Topic(rawValue: try reader.readUInt8(bytes)) else {
                 throw ByteShortage()

@@ -29,11 +29,16 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case traffic(Traffic)
         case ranking(RankingPage)
         case tenantMetrics(MetricsSnapshot.Tenant)
+        case baseline(TrafficBaseline)
+        /// The rates are those of the page's clients, in thousandths per second.
+        case rates(RankingPage, [UInt64])
+        case backlogs(ConnectionBacklogs)
     }
 
     private enum Kind: UInt8 {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
         case recentDrops, refusals, usage, will, entries, time, traffic, ranking, tenantMetrics
+        case baseline, rates, backlogs
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -82,6 +87,16 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .tenantMetrics(let tenant):
             writer.append(Kind.tenantMetrics.rawValue)
             tenant.encode(into: &writer)
+        case .baseline(let baseline):
+            writer.append(Kind.baseline.rawValue)
+            baseline.encode(into: &writer)
+        case .rates(let page, let rates):
+            writer.append(Kind.rates.rawValue)
+            page.encode(into: &writer)
+            writer.append(list: rates) { $0.append(bigEndian: $1) }
+        case .backlogs(let page):
+            writer.append(Kind.backlogs.rawValue)
+            page.encode(into: &writer)
         case .will(let will):
             writer.append(Kind.will.rawValue)
             writer.append(optional: will) { $1.encode(into: &$0) }
@@ -129,6 +144,13 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .traffic: outcome = .traffic(try Traffic(bytes, &reader))
         case .ranking: outcome = .ranking(try RankingPage(bytes, &reader))
         case .tenantMetrics: outcome = .tenantMetrics(try MetricsSnapshot.Tenant(bytes, &reader))
+        case .baseline: outcome = .baseline(try TrafficBaseline(bytes, &reader))
+        case .rates:
+            outcome = .rates(
+                try RankingPage(bytes, &reader),
+                try reader.list(bytes) { reader throws(ByteShortage) in try reader.readUInt64(bytes)
+                })
+        case .backlogs: outcome = .backlogs(try ConnectionBacklogs(bytes, &reader))
         case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
         case .refusals:
             outcome = .refusals(

@@ -51,9 +51,10 @@ extension AdminHandler {
             }
         case .traffic(let name):
             withConnection(name, ticket) { finish(.traffic($0.pointee.traffic)) }
-        case .ranking(let query):
-            let own = worker.address.worker
-            finish(.ranking(RankingPage(query, of: own, worker.sessions, worker.tenants)))
+        case .ranking(let query): finish(ranking(query))
+        case .baseline(let query): finish(baseline(query))
+        case .rates(let query, let baseline): finish(rates(query, since: baseline))
+        case .backlogs(let query): finish(backlogs(query))
         case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
         case .tenantHistory(let name, let time):
             let journal = worker.port.journal(.tenantSamples)
@@ -64,6 +65,36 @@ extension AdminHandler {
             }
             finish(.entries(journal.entries(from: time)))
         }
+    }
+
+    private func tablePart(from cell: UInt32, of tenant: TenantName?) -> SessionTablePart {
+        SessionTablePart(from: cell, of: tenant, worker.sessions, worker.tenants)
+    }
+
+    private func ranking(_ query: RankingQuery) -> DiagnosticResponse.Outcome {
+        let part = tablePart(from: query.cell, of: query.tenant)
+        let own = worker.address.worker
+        return .ranking(RankingPage(query, of: own, part, worker.tenants))
+    }
+
+    private func baseline(_ query: RankingQuery) -> DiagnosticResponse.Outcome {
+        let part = tablePart(from: query.cell, of: query.tenant)
+        return .baseline(TrafficBaseline(query, of: worker.address.worker, now: worker.now, part))
+    }
+
+    private func rates(_ query: RankingQuery, since baseline: TrafficBaseline)
+        -> DiagnosticResponse.Outcome
+    {
+        let part = tablePart(from: baseline.cell, of: query.tenant)
+        let now = worker.now
+        let ranked = RankingPage.ranking(query, since: baseline, now: now, part, worker.tenants)
+        return .rates(ranked.page, ranked.rates)
+    }
+
+    private func backlogs(_ query: ConnectionBacklogs.Query) -> DiagnosticResponse.Outcome {
+        let part = tablePart(from: query.cell, of: query.tenant)
+        let own = worker.address.worker
+        return .backlogs(ConnectionBacklogs(query, of: own, part, worker.tenants))
     }
 
     private func findings(_ check: DeliveryCheck, _ session: SessionHandle?) -> [Finding] {

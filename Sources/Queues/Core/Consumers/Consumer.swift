@@ -1,0 +1,95 @@
+import Base
+import Policy
+
+/// Something that reads messages, and how far behind it is. A figure that is not known is nil,
+/// never 0.
+package struct Consumer: Sendable {
+    /// In the order of a list. The raw values are those of the HTTP API.
+    package enum Kind: String, CaseIterable, Sendable {
+        case group, sink, reader, session
+    }
+
+    /// What tells a consumer from all others.
+    package struct ID: Hashable, Sendable {
+        package let kind: Kind
+        package let tenant: TenantName
+        /// A group's whole subscription, a sink's name, or a client ID.
+        package let name: String
+        /// Set for a reader.
+        package var stream: String?
+        package var filter: String?
+
+        package init(_ kind: Kind, _ name: String, in tenant: TenantName) {
+            self.kind = kind
+            self.tenant = tenant
+            self.name = name
+        }
+    }
+
+    /// A count that rises with each message that the consumer has dealt with.
+    package struct Progress: Sendable {
+        package let count: UInt64
+        package let at: Instant
+
+        package init(_ count: UInt64, at: Instant) {
+            self.count = count
+            self.at = at
+        }
+    }
+
+    package let id: ID
+    /// The name of a declared group.
+    package var declaredName: String?
+    package var backlog: Int?
+    package var backlogBytes: Int?
+    package var oldestAgeSeconds: Int?
+    /// Messages per second.
+    package private(set) var rate: Double?
+    package var deadLetters: Int?
+    /// How much of what its stream keeps a reader has not read. At 100, it loses messages.
+    package var retentionPercent: Int?
+    package var blocker: ConsumerBlocker?
+    /// Nil if no rate is to be measured.
+    package var progress: Progress?
+
+    package init(_ id: ID) { self.id = id }
+
+    package mutating func setOldest(_ time: WallTime?, now: WallTime) {
+        oldestAgeSeconds = time.map { Int((now.milliseconds - min($0, now).milliseconds) / 1_000) }
+    }
+
+    /// For a consumer that is known to take nothing, such as an offline session.
+    package mutating func stop(_ blocker: ConsumerBlocker) {
+        if backlog != 0 { self.blocker = blocker }
+        rate = 0
+        progress = nil
+    }
+
+    /// Derives the rate from a later reading. A count that has fallen belongs to a new queue or
+    /// owner, and gives no rate.
+    package mutating func measure(until later: Progress?) {
+        guard let progress, let later, later.count >= progress.count, later.at > progress.at
+        else { return }
+        let seconds = Double(later.at.nanoseconds(since: progress.at)) / 1e9
+        rate = (Double(later.count - progress.count) / seconds * 10).rounded() / 10
+        guard later.count == progress.count, blocker == nil, let age = oldestAgeSeconds,
+            age >= ConsumerLimits.stalledSeconds
+        else { return }
+        blocker = .stalled
+    }
+
+    /// Within a kind, an unknown backlog comes first, then what is blocked, then the largest
+    /// backlog. Most sessions with a backlog are offline, so they go by size alone.
+    func precedes(_ other: Consumer) -> Bool {
+        guard rank == other.rank else { return rank.lexicographicallyPrecedes(other.rank) }
+        return (id.tenant.text, id.name, id.filter ?? "")
+            < (other.id.tenant.text, other.id.name, other.id.filter ?? "")
+    }
+
+    private var rank: [Int] {
+        [
+            Kind.allCases.firstIndex(of: id.kind) ?? 0, backlog == nil ? 0 : 1,
+            blocker == nil || id.kind == .session ? 1 : 0, -(backlog ?? 0),
+        ]
+    }
+}

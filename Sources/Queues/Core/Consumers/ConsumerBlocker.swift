@@ -1,0 +1,38 @@
+/// What keeps a consumer from working off its backlog, or keeps Apus from knowing it.
+package struct ConsumerBlocker: Equatable, Sendable {
+    /// The raw values are those of the HTTP API, and never change.
+    package enum Code: String, CaseIterable, Sendable {
+        case unavailable, notFinalized, offline, stalled
+        /// Of groups.
+        case noMembers, returning, unacknowledged, deadLettersFull
+        /// Of sinks.
+        case paused, starting, retrying, blocked
+        /// Of readers.
+        case gap, streamDeleted
+    }
+
+    package let code: Code
+    /// Whole sentences, for an operator.
+    package let text: String
+    /// The message that holds a group up.
+    package var sequence: UInt64?
+
+    package init(_ code: Code, _ text: String) {
+        self.code = code
+        self.text = text
+    }
+
+    package static let unavailable = ConsumerBlocker(
+        .unavailable,
+        "A range or a node does not respond, so the backlog is unknown. See "
+            + "`apus ctl cluster status`.")
+    static let notFinalized = ConsumerBlocker(
+        .notFinalized, "The backlog is unknown until `apus ctl cluster finalize` ends the upgrade.")
+    static let offline = ConsumerBlocker(.offline, "The client is offline.")
+    static let stalled = ConsumerBlocker(
+        .stalled, "It is connected, but has taken no message during the last second.")
+    static let noMembers = ConsumerBlocker(.noMembers, "No member is online.")
+    static let gap = ConsumerBlocker(
+        .gap, "The stream has trimmed messages that it had not read. It will be told of the gap.")
+    static let streamDeleted = ConsumerBlocker(.streamDeleted, "Its stream was deleted.")
+}

@@ -1,0 +1,23 @@
+import Base
+
+/// The limits and thresholds of the view of consumers.
+package enum ConsumerLimits {
+    /// The time between the two readings that give a rate.
+    package static let rateWindow = Duration.seconds(1)
+    /// A consumer whose oldest message is younger may just be between two messages.
+    static let stalledSeconds = 30
+    /// How long a search starts further steps. Together with the queries that follow it, that stays
+    /// below the timeout of an HTTP request.
+    static let scanTime = Duration.seconds(4)
+    /// The oldest messages that are read from storage at once.
+    static let peeksMax = 16
+    /// The groups and the streams that have gauges. They take less than half of
+    /// `ServiceMetricRegistry.seriesMax`, which they share with sinks.
+    static let measuredGroupsMax = 500
+    static let measuredStreamsMax = 250
+    /// The pause between two updates of the gauges is ten times their duration, within these
+    /// bounds, so that a cluster with many sessions spends little on them.
+    static let pauseFactor = 10
+    static let pauseMin = Duration.seconds(5)
+    static let pauseMax = Duration.seconds(60)
+}
