@@ -1,5 +1,6 @@
 """The list of consumers, with its metrics and alerts."""
 
+import contextlib
 import json
 import urllib.parse
 
@@ -12,7 +13,7 @@ from test_traffic import repeating
 
 def crash_member(node, subscription, poison):
     """A new member loses its connection when it gets `poison`."""
-    with node.connect() as member:
+    with contextlib.closing(node.connect()) as member:
         # `subscribe` would acknowledge a message that overtakes its SUBACK.
         member.send(SUBSCRIBE, b"\0\1\0" + prefixed(subscription) + b"\1", 2)
         wait_until(lambda: any(one[2] == poison for one in member.unacknowledged()), "the member has the message")
