@@ -22,14 +22,16 @@ extension ApusNode {
     /// - Throws: `Failure`.
     @discardableResult
     public func replayDeadLetters(of name: String) async throws -> Int {
-        try await administer { try $0.replayDeadLetters(of: $0.record(name), limit: .max).replayed }
+        try await administer {
+            try $0.deadLetters(of: $0.record(name)).replay(limit: .max).replayed
+        }
     }
 
     /// Deletes the dead letters of a sink. Returns their number.
     /// - Throws: `Failure`.
     @discardableResult
     public func purgeDeadLetters(of name: String) async throws -> Int {
-        try await administer { try $0.purgeDeadLetters(of: $0.record(name)) }
+        try await administer { try $0.deadLetters(of: $0.record(name)).purge() }
     }
 
     func administer<Value: Sendable>(

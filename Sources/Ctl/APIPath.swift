@@ -10,7 +10,9 @@ struct APIPath {
     /// The value of the parameter `tenant`.
     private(set) var tenant: String?
 
-    init(_ segments: String...) { text = segments.map(Self.encoded).joined(separator: "/") }
+    init(_ segments: String...) { self.init(segments: segments) }
+
+    init(segments: [String]) { text = segments.map(Self.encoded).joined(separator: "/") }
 
     /// Adds those query parameters that have a value.
     func with(_ parameters: KeyValuePairs<String, String?>) -> APIPath {

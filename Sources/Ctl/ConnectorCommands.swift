@@ -153,69 +153,15 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
     struct DeadLetters: CtlSubcommand {
         static var configuration: CommandConfiguration {
-            .init(abstract: "List, replay or purge the messages that could not be delivered.")
+            .init(abstract: DeadLetterOptions.abstract)
         }
 
         @Argument var name: String
-        @Option(help: "Only this letter. Without a flag, show all of it.") var id: String?
-        @Flag(help: "Send them again, with the current definition.") var replay = false
-        @Flag(help: "Delete them.") var purge = false
-        @OptionGroup var page: PageOptions
+        @OptionGroup var letters: DeadLetterOptions
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            guard !replay || !purge else { throw CtlError(.usage, "--replay excludes --purge") }
-            if let id { return try perform(on: id, api) }
-            if replay { return try replayAll(api) }
-            let path = APIPath(collection, name, "dead-letters")
-            guard purge else {
-                let columns: CtlReport.Columns = [
-                    "PUBLISHED": "publishedAt", "TOPIC": "topic", "BYTES": "payloadBytes",
-                    "REASON": "reason", "ID": "id",
-                ]
-                return try page.list(api, path, columns)
-            }
-            let response = try api.send(.delete, path)
-            return CtlReport(
-                json: response, text: "Dead letters purged: \(response.cell("purged")).",
-                isUnchanged: response["purged"]?.integer == 0)
-        }
-
-        private func perform(on id: String, _ api: APIClient) throws(CtlError) -> CtlReport {
-            if replay {
-                try api.send(.post, APIPath(collection, name, "dead-letters", id, "replay"))
-                return .done("replayed", "The dead letter \(id)")
-            }
-            let letter = try api.send(
-                purge ? .delete : .get, APIPath(collection, name, "dead-letters", id))
-            return purge
-                ? .done("deleted", "The dead letter \(id)")
-                : CtlReport(json: letter, text: letter.details(without: []))
-        }
-
-        private func replayAll(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let path = APIPath(collection, name, "dead-letters", "replay")
-            var total = 0
-            var kept = 0
-            var left = Int.max
-            while left > 0 {
-                let response = try api.send(.post, path.with(["count": "\(left)"]))
-                let before = total + kept
-                total += response["replayed"]?.integer ?? 0
-                kept += response["kept"]?.integer ?? 0
-                left = response["remaining"]?.integer ?? 0
-                guard total + kept > before || left == 0 else {
-                    throw CtlError(.unavailable, "the replay has stalled after \(total); retry")
-                }
-            }
-            return CtlReport(
-                json: ["replayed": .integer(total)], text: "Dead letters queued again: \(total).",
-                notes: kept == 0
-                    ? []
-                    : [
-                        "warning: \(kept) still cannot be published; --replay --id says why"
-                    ],
-                isUnchanged: total == 0)
+            try letters.perform(api) { APIPath(segments: [collection, name] + $0) }
         }
     }
 }

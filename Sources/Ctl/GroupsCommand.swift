@@ -7,7 +7,7 @@ struct GroupsCommand: ParsableCommand {
         commandName: "groups", abstract: "Declare how shared groups divide and keep messages.",
         subcommands: [
             Define.self, List.self, Show.self, Delete.self, DefinitionImport<Self>.self,
-            Export.self,
+            Export.self, Skip.self, DeadLetters.self,
         ])
 
     /// The group that a subcommand is about.
@@ -15,7 +15,11 @@ struct GroupsCommand: ParsableCommand {
         @Argument(help: "The NAME in $share/NAME/FILTER.") var name: String
         @OptionGroup var tenant: TenantOption
 
-        var path: APIPath { tenant.add(to: APIPath("groups", name)) }
+        var path: APIPath { path(below: []) }
+
+        func path(below segments: [String]) -> APIPath {
+            tenant.add(to: APIPath(segments: ["groups", name] + segments))
+        }
     }
 
     /// `apus ctl groups set`.
@@ -30,9 +34,17 @@ struct GroupsCommand: ParsableCommand {
         var keepWithoutMembers: Bool?
         @Option(help: "How long a message may wait, such as 7d, or none.") var maxAge: String?
         @Option(help: "How much may wait, such as 10GiB, or none.") var queueBytes: String?
+        @Option(help: "A message that fails this often becomes a dead letter; a number, or none.")
+        var maxDeliveries: String?
+        @Option(help: "How long a member may take for one message, such as 30s, or none.")
+        var ackTimeout: String?
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            let deliveries = maxDeliveries.flatMap { Int($0) }.map { JSONValue.integer($0) }
+            guard maxDeliveries == nil || maxDeliveries == "none" || deliveries != nil else {
+                throw CtlError(.usage, "--max-deliveries needs a number, or none")
+            }
             let before = try api.current(target.path)
             let old = before?["definition"]
             let body = JSONValue.fields([
@@ -42,6 +54,8 @@ struct GroupsCommand: ParsableCommand {
                     ?? old?["keepWithoutMembers"],
                 "maxAge": maxAge == "none" ? nil : maxAge.json ?? old?["maxAge"],
                 "queueBytes": queueBytes == "none" ? nil : queueBytes.json ?? old?["queueBytes"],
+                "maxDeliveries": maxDeliveries == nil ? old?["maxDeliveries"] : deliveries,
+                "ackTimeout": ackTimeout == "none" ? nil : ackTimeout.json ?? old?["ackTimeout"],
             ])
             let stored = try api.send(.put, target.path, body: body)
             return .state(
@@ -71,7 +85,8 @@ struct GroupsCommand: ParsableCommand {
 
     /// `apus ctl groups show`.
     struct Show: CtlSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Show a declaration.")
+        static let configuration = CommandConfiguration(
+            abstract: "Show a declaration, and the message that holds its group up.")
 
         @OptionGroup var target: Target
         @OptionGroup var options: CtlOptions
@@ -88,11 +103,43 @@ struct GroupsCommand: ParsableCommand {
             abstract: "Make a group ordinary again. Without members, it loses its messages.")
 
         @OptionGroup var target: Target
+        @Flag(help: "Also if that discards dead letters.") var purge = false
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            try api.send(.delete, target.path)
+            try api.send(.delete, target.path.with(["purge": purge ? "true" : nil]))
             return .done("deleted", "The declaration of \(target.name)")
+        }
+    }
+
+    /// `apus ctl groups skip`.
+    struct Skip: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Make a dead letter of the message at which a declared group is stuck.")
+
+        @OptionGroup var target: Target
+        @Option(help: "Only the message with this number, as `groups show` names it.")
+        var sequence: String?
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try api.send(.post, target.path(below: ["skip"]).with(["sequence": sequence]))
+            return CtlReport(
+                json: ["outcome": "discarded"],
+                text: "The message is now a dead letter of the group \(target.name.printable).")
+        }
+    }
+
+    /// `apus ctl groups dead-letters`.
+    struct DeadLetters: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: DeadLetterOptions.abstract)
+
+        @OptionGroup var target: Target
+        @OptionGroup var letters: DeadLetterOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
+            try letters.perform(api, target.path(below:))
         }
     }
 }

@@ -98,6 +98,11 @@ package struct ManagedQueue {
         return (entries, page.next)
     }
 
+    /// Returns nil if the message has left the queue.
+    package func message(_ sequence: UInt64) throws(QueueError) -> SinkMessage? {
+        try read(from: sequence, limit: 1).entries.first { $0.sequence == sequence }?.message
+    }
+
     /// Like `read`, with only the start of each payload.
     package func peek(from first: UInt64, limit: Int) throws(QueueError) -> (
         previews: [MessagePreview], next: UInt64
@@ -113,26 +118,23 @@ package struct ManagedQueue {
     package func append(_ messages: [SinkMessage], creatingWith limits: QueueLimits? = nil)
         throws(QueueError) -> [Bool]
     {
-        guard messages.allSatisfy({ $0.byteCount < LoopHandle.outsideMax }) else {
-            throw QueueError(.refused(.tooLarge))
-        }
         let incarnation = try prepare(limits)
-        let receiver = InsertCommand.Receiver(
-            clientID: name.clientID, incarnation: incarnation, options: DeliveryOptions(qos: 1))
         // The queue ignores these limits. Without terms, it would never page its entries out.
         let terms = InsertTerms(limits: QueueLimits(bytes: 0, .refuse))
-        var isDone: [Bool] = []
-        while isDone.count < messages.count {
-            var (part, bytes) = ([InsertCommand.Message](), 0)
-            for message in messages[isDone.count...].prefix(ManagementLimits.writeMessages) {
-                bytes += message.byteCount
-                guard part.isEmpty || bytes <= ManagementLimits.writeBytes else { break }
-                let record = message.record(of: name.tenant)
-                part.append(.init(record: record, terms: terms, receivers: [receiver]))
-            }
-            isDone += try insert(part)
+        let (outcomes, displaced) = try insert(messages, incarnation, terms) { _ in
+            DeliveryOptions(qos: 1)
         }
-        return isDone
+        let dropped = displaced + outcomes.count { !$0.isStored && $0 != .rejected }
+        countDropped(dropped, .overflow, "the queue is full, and whenFull is dropOldest")
+        return outcomes.map { $0 != .rejected }
+    }
+
+    /// Appends messages to a group's queue, and drops none. Returns for each whether it fitted.
+    package func returnToGroup(_ messages: [SinkMessage]) throws(QueueError) -> [Bool] {
+        let seen = try summary()
+        return try insert(messages, seen.incarnation, InsertTerms(limits: seen.limits)) {
+            DeliveryOptions(qos: max($0.qos.rawValue, 1), retain: $0.retain, sparesOthers: true)
+        }.outcomes.map(\.isStored)
     }
 
     /// Like `append`, but only the tenant's space can refuse a message. Another writer may restore
@@ -165,7 +167,35 @@ package struct ManagedQueue {
         return seen.incarnation
     }
 
-    private func insert(_ messages: [InsertCommand.Message]) throws(QueueError) -> [Bool] {
+    private typealias Insertion = (outcomes: [InsertOutcome], displaced: Int)
+
+    private func insert(
+        _ messages: [SinkMessage], _ incarnation: UInt64, _ terms: InsertTerms,
+        options: (SinkMessage) -> DeliveryOptions
+    ) throws(QueueError) -> Insertion {
+        guard messages.allSatisfy({ $0.byteCount < LoopHandle.outsideMax }) else {
+            throw QueueError(.refused(.tooLarge))
+        }
+        var all: Insertion = ([], 0)
+        while all.outcomes.count < messages.count {
+            var part: [InsertCommand.Message] = []
+            var bytes = 0
+            for message in messages[all.outcomes.count...].prefix(ManagementLimits.writeMessages) {
+                bytes += message.byteCount
+                guard part.isEmpty || bytes <= ManagementLimits.writeBytes else { break }
+                let receiver = InsertCommand.Receiver(
+                    clientID: name.clientID, incarnation: incarnation, options: options(message))
+                let record = message.record(of: name.tenant)
+                part.append(.init(record: record, terms: terms, receivers: [receiver]))
+            }
+            let result = try insert(part)
+            all.outcomes += result.outcomes
+            all.displaced += result.displaced
+        }
+        return all
+    }
+
+    private func insert(_ messages: [InsertCommand.Message]) throws(QueueError) -> Insertion {
         let bytes = try propose(.insert(InsertCommand(tenant: session.tenant, messages: messages)))
         // The result points into the bytes.
         let (outcomes, displaced) = bytes.withRawSpan { bytes -> ([InsertOutcome], Int) in
@@ -174,9 +204,7 @@ package struct ManagedQueue {
             return ((0..<result.count).map { result[$0] }, displaced)
         }
         guard outcomes.count == messages.count, !outcomes.contains(.noSession) else { throw .lost }
-        let dropped = displaced + outcomes.count { !$0.isStored && $0 != .rejected }
-        countDropped(dropped, .overflow, "the queue is full, and whenFull is dropOldest")
-        return outcomes.map { $0 != .rejected }
+        return (outcomes, displaced)
     }
 
     /// Adds to the tenant's count of dropped messages, and to the log.

@@ -8,58 +8,8 @@ import Sinks
 
 /// Dead letters, and the message at which a partition is stuck.
 extension SinkAdministration {
-    /// Returns one page, oldest first, and the position of the next; 0 after the last.
-    package func deadLetters(of record: StoredConnector, from first: UInt64, limit: Int)
-        throws(QueueError) -> (letters: [DeadLetter], next: UInt64)
-    {
-        let page = try ManagedQueue(record.deadLetterQueue, channel).peek(from: first, limit: limit)
-        return (
-            page.previews.map { DeadLetter(SinkMessage($0), payloadBytes: Int($0.payloadBytes)) },
-            page.next
-        )
-    }
-
-    /// Returns a whole letter.
-    package func deadLetter(_ id: String, of record: StoredConnector) throws(QueueError)
-        -> DeadLetter
-    {
-        try channel.require(.budgets, for: "single dead letters")
-        var first: UInt64 = 0
-        repeat {
-            guard EventLoop.clock < deadline else { throw QueueError(.refused(.busy)) }
-            let page = try ManagedQueue(record.deadLetterQueue, channel).read(
-                from: first, limit: InboxLimits.listPageMax)
-            for (_, message) in page.entries {
-                let letter = DeadLetter(message)
-                if letter.id == id { return letter }
-            }
-            first = page.next
-        } while first != 0
-        throw QueueError(.notFound, "\(record.subject) has no dead letter with this ID")
-    }
-
-    package func removeDeadLetter(_ id: String, of record: StoredConnector, replays: Bool)
-        throws(QueueError)
-    {
-        let letter = try deadLetter(id, of: record)
-        try LetterReplay(record, channel, deadline: deadline).remove(
-            letter, replays: replays)
-    }
-
-    /// Returns the number of letters.
-    package func purgeDeadLetters(of record: StoredConnector) throws(QueueError) -> Int {
-        let queue = ManagedQueue(record.deadLetterQueue, channel)
-        let count = try queue.summary().queuedMessages
-        let response = channel.ask(queue.removal)
-        guard response.bytes != nil else { throw QueueError(response) }
-        return Int(count)
-    }
-
-    /// Queues up to `limit` of the oldest letters for the sink again, or publishes received ones.
-    package func replayDeadLetters(of record: StoredConnector, limit: Int) throws(QueueError)
-        -> ReplayCounts
-    {
-        try LetterReplay(record, channel, deadline: deadline).replay(limit: limit)
+    package func deadLetters(of record: StoredConnector) -> DeadLetterQueue {
+        DeadLetterQueue(of: .connector(record), channel, deadline: deadline)
     }
 
     /// Makes a dead letter of the oldest message of a partition that is paused or failing.
@@ -77,16 +27,9 @@ extension SinkAdministration {
                 "partition \(number) of \(stored.record.subject) is not stuck at a message: it is "
                     + "\(partition.report.state), and has \(partition.queue.messages) queued")
         }
-        let cause = partition.report.isFailing ? ": " + partition.report.lastError : ""
-        let letter = try message(oldest, in: queue).asDeadLetter(
-            reason: "an operator has skipped the message" + cause)
-        let letters = ManagedQueue(stored.record.deadLetterQueue, channel)
-        guard try letters.appendBeyondLimits([letter], until: deadline) == [true] else {
-            throw QueueError(
-                .conflict,
-                "there is no room for a dead letter; raise limits.queuedBytes or the tenant's quota"
-            )
-        }
+        try deadLetters(of: stored.record).addSkipped(
+            try message(oldest, in: queue),
+            cause: partition.report.isFailing ? partition.report.lastError : nil)
         try queue.propose(.acknowledge([oldest], of: queue.session, seen.ownerEpoch))
         guard try queue.progress()?.oldestSequence != oldest else { throw .lost }
         // The owner still has the message in memory, so it must attach again.
@@ -107,9 +50,7 @@ extension SinkAdministration {
             else { throw error }
             return SinkMessage(preview)
         }
-        guard let entry = try queue.read(from: sequence, limit: 1).entries.first,
-            entry.sequence == sequence
-        else { throw .lost }
-        return entry.message
+        guard let message = try queue.message(sequence) else { throw .lost }
+        return message
     }
 }

@@ -10,6 +10,7 @@ import Queues
 /// ```
 ///   service: one thread ──> ConnectorSupervisor: one for each record
 ///                             ──> PartitionThread: one for each partition that this node owns
+///                       ──> GroupLetterThread: one, if a group limits its deliveries
 /// ```
 /// Without sinks, its thread sleeps until the configuration changes.
 package final class SinkService: NodeService, Sendable {
@@ -60,6 +61,7 @@ package final class SinkService: NodeService, Sendable {
         let store = environment.gateway.configuration
         var known = (revision: UInt64(0), records: [StoredConnector]())
         var watched: UInt64?
+        var servesGroups = false
         while true {
             let seen = wakeup.count
             guard !environment.isStopping else { return }
@@ -67,7 +69,11 @@ package final class SinkService: NodeService, Sendable {
             if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
                 watched = revision
             }
-            let isComplete = known.records.allSatisfy(supervise) && watched == revision
+            let needsThread = !servesGroups && !GroupLetterThread.groups(in: store.snapshot).isEmpty
+            if needsThread { servesGroups = GroupLetterThread.start(environment) }
+            let isComplete =
+                known.records.allSatisfy(supervise) && watched == revision
+                && (servesGroups || !needsThread)
             let retryAt = EventLoop.clock + SinkLimits.reviewInterval
             wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
         }

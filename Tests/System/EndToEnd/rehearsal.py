@@ -29,6 +29,7 @@ import rehearsal_books
 from destinations import Web
 from machine_faults import Machine
 from rehearsal_load import LoadProbe
+from rehearsal_poison import PoisonedGroup
 from rehearsal_sabotage import IMPLIED_FAILURES, Sabotage
 
 # Whether a check has passed, or None if it was skipped; and its figures.
@@ -63,6 +64,7 @@ allow publish,subscribe # user=fleet/service
 allow subscribe $stream/history user=fleet/service
 allow publish,subscribe # user=quiet/service
 allow publish,subscribe # user=books/service
+allow publish,subscribe # user=jobs/service
 """
 
 
@@ -114,10 +116,11 @@ class Site:
         assert self.nodes[0].api("PUT", "/groups/keyed?tenant=fleet", group).status == 201
         self.generate("device", [f"fleet/device-{number + 1}" for number in range(size.devices)])
         self.generate("casualty", [f"fleet/casualty-{number + 1}" for number in range(CASUALTIES)])
-        self.secrets = self.generate("service", ["fleet/service", "quiet/service", "books/service"])
+        self.secrets = self.generate("service", ["fleet/service", "quiet/service", "books/service", "jobs/service"])
         settings = ["ExtendedTopics=true", f"SessionInboxSize={rehearsal_books.QUEUE_SIZE}"]
         assert self.nodes[0].ctl("tenants", "set", "books", *settings).returncode == 0
         self.books = rehearsal_books.Books(self.fronts[1], self.secrets[2])
+        self.poisoned = PoisonedGroup(self.fronts, self.secrets[3])
 
     def eventually(self, problem: Callable[[], object]) -> object:
         """Returns what `problem` still reports after the time to settle."""
@@ -220,6 +223,7 @@ class Events:
 
     def begin_faults(self) -> None:
         self.site.books.open()
+        self.site.poisoned.open()
         self.probes["survivors"] = LoadProbe(self.site.cluster.directory)
 
     def slow_sink(self):
@@ -365,6 +369,7 @@ def rehearse(site: Site, arguments: argparse.Namespace) -> Iterator[Verdict]:
     yield judge_latency(groups["survivors"], SURVIVORS_P99_SECONDS, load, is_busy and not sabotage)
     yield from events.presence
     yield from judge_destinations(site, counts)
+    yield site.poisoned.close()
     if sabotage:
         sabotage.before_books()
     yield from judge_books(site, counts)

@@ -52,6 +52,7 @@ class Sabotage:
         self._ctl("tenants", "set", "books", "SessionInboxSize=1000")
         self._ctl("delayed", "cancel", "--all", "--tenant", "books")
         self.site.books.publish("narrow", 1)
+        self.site.poisoned.publish([("jobs/8", b"poison")])
 
     def recovery(self) -> None:
         self._api("DELETE", "/sinks/archive?purge=true")

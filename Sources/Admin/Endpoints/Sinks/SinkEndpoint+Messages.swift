@@ -5,7 +5,7 @@ import NodeAPI
 import SinkRuntime
 import Sinks
 
-/// Dead letters, skipping a message, and trying a definition on a sample message.
+/// Skipping a message, and trying a definition on a sample message.
 extension SinkEndpoint {
     private struct Sample: Decodable {
         let topic: String
@@ -15,91 +15,6 @@ extension SinkEndpoint {
         let userProperties: [UserPropertyBody]?
         /// The JSON text of a definition to try instead of the stored one.
         let definition: String?
-    }
-
-    func deadLetters(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "limit", "cursor")
-        let record = try find(request.parameters[0], request).record
-        let (first, limit) = (try request.number("cursor", 0...Int.max), try request.limit())
-        let page = try await run(request) {
-            try $0.deadLetters(of: record, from: UInt64(first ?? 0), limit: limit)
-        }
-        return .json(
-            JSONValue.fields([
-                "items": .list(page.letters.map(Self.json)),
-                "cursor": page.next == 0 ? nil : .text("\(page.next)"),
-            ]))
-    }
-
-    private static func json(_ letter: DeadLetter) -> JSONValue {
-        let message = letter.message
-        let text = String(validating: message.payload, as: UTF8.self)
-        return .fields([
-            "id": .text(letter.id), "topic": .text(message.topic.text),
-            "publisher": .text(message.clientID.text),
-            "publishedAt": JSONValue(message.time), "reason": .text(letter.reason),
-            text == nil ? "payloadBase64" : "payload": .text(text ?? message.payload.base64),
-            "payloadBytes": .integer(letter.payloadBytes),
-            "payloadTruncated": .flag(message.payload.count < letter.payloadBytes),
-        ])
-    }
-
-    func showLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
-        let record = try find(request.parameters[0], request).record
-        let letter = try await run(request) {
-            try $0.deadLetter(request.parameters[1], of: record)
-        }
-        let message = letter.message
-        let properties = AdminProperties(encoded: letter.message.properties)
-        let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
-            ["name": .text(pair.name.text), "value": .text(pair.value.text)]
-        }
-        return .json(
-            Self.json(letter).adding([
-                "retain": .flag(message.retain), "userProperties": .list(pairs),
-                "keyBase64": message.key.map { .text($0.base64) },
-            ]))
-    }
-
-    func deleteLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try await removeLetter(request, replays: false)
-    }
-
-    func replayLetter(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try await removeLetter(request, replays: true)
-    }
-
-    private func removeLetter(_ request: AdminRequest, replays: Bool) async throws(Problem)
-        -> APIResponse
-    {
-        try request.allowQuery()
-        let record = try find(request.parameters[0], request).record
-        try await run(request) {
-            try $0.removeDeadLetter(request.parameters[1], of: record, replays: replays)
-        }
-        return .nothing
-    }
-
-    func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let record = try find(request.parameters[0], request).record
-        let count = try await run(request) { try $0.purgeDeadLetters(of: record) }
-        return .json(["purged": .integer(count)] as JSONValue)
-    }
-
-    func replay(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("count")
-        let record = try find(request.parameters[0], request).record
-        let limit = try request.number("count", 1...Int.max) ?? .max
-        let counts = try await run(request) {
-            try $0.replayDeadLetters(of: record, limit: limit)
-        }
-        return .json(
-            JSONValue.fields([
-                "replayed": .integer(counts.replayed), "remaining": .integer(counts.remaining),
-                "kept": .nonZero(UInt64(counts.kept)),
-            ]))
     }
 
     func skip(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -17,22 +17,19 @@ struct SinkEndpoint {
 
     private var routes: [Route] {
         let one = "/api/v1/\(role)s/{name}"
-        let letter = one + "/dead-letters/{id}"
-        let common = [
-            Route("GET", "/api/v1/\(role)s", role: .viewer, scope: .tenant, list),
-            Route("GET", one, role: .viewer, scope: .tenant, show),
-            Route("PUT", one, role: .admin, scope: .cluster, put),
-            Route("DELETE", one, role: .admin, scope: .cluster, delete),
-            Route("POST", one + "/pause", role: .operator, scope: .cluster, pause),
-            Route("POST", one + "/resume", role: .operator, scope: .cluster, resume),
-            Route("GET", one + "/dead-letters", role: .viewer, scope: .tenant, deadLetters),
-            Route("DELETE", one + "/dead-letters", role: .admin, scope: .cluster, purge),
-            Route("POST", one + "/dead-letters/replay", role: .operator, scope: .cluster, replay),
-            Route("GET", letter, role: .viewer, scope: .tenant, showLetter),
-            Route("DELETE", letter, role: .admin, scope: .cluster, deleteLetter),
-            Route("POST", letter + "/replay", role: .operator, scope: .cluster, replayLetter),
-            Route("GET", one + "/history", role: .viewer, scope: .tenant, history),
-        ]
+        let letters = DeadLetterEndpoint(ownerPath: one, changeScope: .cluster) {
+            request throws(Problem) in .connector(try find(request.parameters[0], request).record)
+        }
+        let common =
+            [
+                Route("GET", "/api/v1/\(role)s", role: .viewer, scope: .tenant, list),
+                Route("GET", one, role: .viewer, scope: .tenant, show),
+                Route("PUT", one, role: .admin, scope: .cluster, put),
+                Route("DELETE", one, role: .admin, scope: .cluster, delete),
+                Route("POST", one + "/pause", role: .operator, scope: .cluster, pause),
+                Route("POST", one + "/resume", role: .operator, scope: .cluster, resume),
+                Route("GET", one + "/history", role: .viewer, scope: .tenant, history),
+            ] + letters.routes
         guard role == .sink else { return common }
         return common + [
             Route("POST", one + "/skip", role: .admin, scope: .cluster, skip),

@@ -21,6 +21,8 @@ enum TimerKind: UInt32 {
     case output = 11
     /// Continues resending the credit of group members; see `GroupMemberTable.slice`.
     case groupCreditSlice = 16
+    /// Samples a session's `AcknowledgementDeadline`s.
+    case groupDeadline = 12
     /// Resumes the publishers that were paused under memory pressure.
     case slowedPublishers = 17
     /// Retries the claim of a client id that another user held.

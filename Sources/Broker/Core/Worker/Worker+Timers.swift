@@ -66,6 +66,8 @@ extension Worker {
             if groupMembers.timerFired(timers) { regrantGroups(isTimer: true) }
         case .groupCreditSlice:
             regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
+        case .groupDeadline:
+            withSession(SessionRef(token: due.token)) { groupDeadlineTimerFired($0) }
         case .slowedPublishers:
             for publisher in overload.slowed.takeDue(&timers, now: now) {
                 withSession(publisher) { resumeInput($0, from: .memoryPressure) }

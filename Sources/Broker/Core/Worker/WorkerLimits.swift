@@ -1,3 +1,5 @@
+import Inbox
+
 /// The fixed limits of one worker, each with its purpose. Totals for connections and tenants are
 /// settings; these constants bound everything that no setting covers.
 package enum WorkerLimits {
@@ -114,7 +116,7 @@ package enum WorkerLimits {
     /// resent.
     package static let groupCreditMessages = 64
     package static let groupCreditMessagesMax = 640
-    package static let groupCreditInterval = Duration.seconds(5)
+    package static let groupCreditInterval = Duration.seconds(InboxLimits.groupCreditSeconds)
     /// A group member has a backlog if it has at least this many unacknowledged messages, and at
     /// least as many as it finishes in this time.
     package static let groupBacklogMessagesMin = 16

@@ -39,6 +39,7 @@ package enum InboxCommand: Equatable, Sendable {
     case markStreamLoss(SessionName, until: WallTime)
     /// Replaces all unfinished replays of a session.
     case keepReplays(SessionName, OwnerEpoch, [UnfinishedReplay])
+    case groupRemove(GroupRemoveCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -46,7 +47,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
-        case audit, markStreamLoss, keepReplays
+        case audit, markStreamLoss, keepReplays, groupRemove
     }
 
     var kind: Kind {
@@ -80,6 +81,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .audit: .audit
         case .markStreamLoss: .markStreamLoss
         case .keepReplays: .keepReplays
+        case .groupRemove: .groupRemove
         }
     }
 
@@ -121,6 +123,8 @@ package enum InboxCommand: Equatable, Sendable {
         case .declareGroup(let group, let declaration):
             group.encode(into: &writer)
             declaration.encode(into: &writer)
+            declaration.encodeEnd(into: &writer)
+        case .groupRemove(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -176,7 +180,8 @@ package enum InboxCommand: Equatable, Sendable {
             case .declareGroup:
                 .declareGroup(
                     SessionName(&fields),
-                    GroupDeclaration(&fields))
+                    GroupDeclaration(&fields).readingEnd(&fields))
+            case .groupRemove: .groupRemove(GroupRemoveCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

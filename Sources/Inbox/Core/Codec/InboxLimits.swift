@@ -135,6 +135,10 @@ package enum InboxLimits {
     package static let groupLeasesPerMember = 1024
     /// A member that holds this many bytes of unacknowledged messages gets no further leases.
     package static let groupLeaseBytesPerMember = 1 << 20
+    /// Each online member repeats its credit at this interval.
+    package static let groupCreditSeconds = 5
+    /// A member's oldest message is reported as holding up its group after this time.
+    static let groupStuckSeconds = 10
     /// The number of members whose loads are compared for one message.
     static let groupChoices = 16
     /// How long a new leader waits to learn what the members of a group without keys hold.

@@ -47,11 +47,14 @@ package enum InboxQuery: Equatable, Sendable {
     case login(SessionName)
     /// Like `records`, for some bytes of one message. From `ClusterVersion.definitions` on.
     case slice(SessionName, sequence: UInt64, offset: UInt32, count: UInt32)
+    /// Returns a `GroupState`. From `ClusterVersion.definitions` on.
+    case groupState(SessionName)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
+        case groupState
     }
 
     private var kind: Kind {
@@ -74,6 +77,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .streamRead: .streamRead
         case .streamTail: .streamTail
         case .declaration: .declaration
+        case .groupState: .groupState
         case .delayed: .delayed
         case .login: .login
         case .slice: .slice
@@ -110,7 +114,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .pendingSources: break
         case .resubscribe(let command): command.encode(into: &writer)
         case .show(let session), .owner(let session), .streamState(let session),
-            .replays(let session), .declaration(let session), .login(let session):
+            .replays(let session), .declaration(let session), .login(let session),
+            .groupState(let session):
             session.encode(into: &writer)
         case .subscriptions(let session, let skip):
             session.encode(into: &writer)
@@ -145,6 +150,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .streamRead: .streamRead(StreamRead(&fields))
             case .streamTail: .streamTail(StreamTail(&fields))
             case .declaration: .declaration(SessionName(&fields))
+            case .groupState: .groupState(SessionName(&fields))
             case .delayed: .delayed(DelayedQuery(&fields))
             case .login: .login(SessionName(&fields))
             case .slice:

@@ -360,6 +360,9 @@ package enum AcknowledgementKind: UInt8, Sendable, CaseIterable {
     case pubrecReceived = 1
     /// Group inboxes only: a member returns the entry so that it is sent to another member.
     case released = 2
+    /// Group inboxes only: a member has sent PUBACK with a failure code. The entry stays until it
+    /// is a dead letter. From `ClusterVersion.definitions` on.
+    case rejected = 3
 }
 
 /// Acknowledgements of entries of several sessions of one tenant.
@@ -401,6 +404,8 @@ package struct AcknowledgeCommand: Equatable, Sendable {
         self.tenant = tenant
         self.items = items
     }
+
+    var hasRejection: Bool { items.contains { $0.entries.contains { $0.kind == .rejected } } }
 
     func encode(into writer: inout ByteWriter) {
         writer.append(lengthPrefixed16: tenant)

@@ -30,12 +30,14 @@ final class DeclaredGroup {
         declaration.encode(into: &writer)
         writer.append(bigEndian: removalTime)
         writer.append(list16: barriers) { $0.append(bigEndian: $1) }
+        declaration.encodeEnd(into: &writer)
     }
 
     init(_ row: inout FieldReader) {
         declaration = GroupDeclaration(&row)
         removalTime = row.u64()
         barriers = row.list16 { $0.u64() }
+        declaration = declaration.readingEnd(&row)
     }
 }
 

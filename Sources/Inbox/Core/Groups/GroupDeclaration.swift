@@ -10,6 +10,9 @@ package struct GroupDeclaration: Equatable, Sendable {
     /// 0 for no limit, and for the tenant's limit.
     package var ageMilliseconds: UInt64 = 0
     package var queueBytes: UInt64 = 0
+    /// A message that fails this often becomes a dead letter; 0 for no limit. From
+    /// `ClusterVersion.definitions` on.
+    package var deliveriesMax: UInt16 = 0
     /// The group is an ordinary one again.
     package var isWithdrawn = false
 
@@ -53,6 +56,17 @@ package struct GroupDeclaration: Equatable, Sendable {
         strategy = GroupStrategy(code: fields.u8())
         keepsWithoutMembers = fields.flag()
         isWithdrawn = fields.flag()
+    }
+
+    /// Writes the optional field with which a command or a row ends.
+    func encodeEnd(into writer: inout ByteWriter) {
+        if deliveriesMax > 0 { writer.append(bigEndian: deliveriesMax) }
+    }
+
+    func readingEnd(_ fields: inout FieldReader) -> GroupDeclaration {
+        var whole = self
+        if fields.remaining > 0 { whole.deliveriesMax = fields.u16() }
+        return whole
     }
 
     /// Decodes the response to `InboxQuery.declaration`: the revision that is in force with its

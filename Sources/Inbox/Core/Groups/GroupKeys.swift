@@ -20,6 +20,8 @@ struct GroupKeys {
     private var holdings: [MemberTag: Holding] = [:]
     /// The member that got the last entry under the strategy `single`. A join does not replace it.
     private var active: [UInt8]?
+    /// The newest entry that a member has reported from an earlier leader.
+    private var newestEarlier: UInt64 = 0
     private(set) var isInUse = false
 
     /// The position of the key's member. `isEligible` is nil if all are.
@@ -64,6 +66,15 @@ struct GroupKeys {
             active = member
             slots[Self.slotCount] = nil
         }
+    }
+
+    /// Makes the member that had the newest entry of earlier leaders the active one, so that a
+    /// change of the leader does not replace it. Returns whether it did.
+    mutating func recordEarlier(_ sequence: UInt64, at member: [UInt8]) -> Bool {
+        guard sequence > newestEarlier else { return false }
+        newestEarlier = sequence
+        active = member
+        return true
     }
 
     /// Returns the oldest entry that can move now, or `UInt64.max`.

@@ -8,7 +8,9 @@ extension InboxMachine {
         _ name: SessionName, _ new: GroupDeclaration, _ position: ApplyPosition,
         _ output: MachineOutput
     ) {
-        guard version >= .budgets, InboxKeys.isDeclarableGroup(name.clientID) else {
+        guard version >= .budgets, InboxKeys.isDeclarableGroup(name.clientID),
+            version >= .definitions || new.deliveriesMax == 0
+        else {
             return output.result.append(status: .malformed)
         }
         output.result.append(status: .ok)
@@ -28,7 +30,11 @@ extension InboxMachine {
         putMeta(index, output)
         putCounters(index, output)
         schedule(index)
-        if extras(index).group.members.isEmpty { lastMemberLeft(index, position, output) }
+        guard !extras(index).group.members.isEmpty else {
+            return lastMemberLeft(index, position, output)
+        }
+        sessions[index].pointee.leases?.setDeliveriesMax(Int(new.deliveriesMax))
+        dispatchGroup(index, output)
     }
 
     func forgetDeclarationRevision(of index: Int32, _ output: MachineOutput) {

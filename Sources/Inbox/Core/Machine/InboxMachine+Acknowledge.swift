@@ -6,6 +6,9 @@ extension InboxMachine {
     func acknowledge(
         _ command: AcknowledgeCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
+        guard version >= .definitions || !command.hasRejection else {
+            return output.result.append(status: .malformed)
+        }
         var result = BatchResult(statuses: [])
         for item in command.items {
             result.statuses.append(acknowledge(command.tenant, item, output))
@@ -38,6 +41,7 @@ extension InboxMachine {
                     releaseEntry(index, at, output)
                 }
             case .released: if isGroup { returnEntry(index, at, output) }
+            case .rejected: session.pointee.leases?.reject(entry.sequence)
             }
         }
         resumeDelivery(index, output)
@@ -53,6 +57,7 @@ extension InboxMachine {
         guard let leases = sessions[index].pointee.leases else { return }
         let sender = sessions[index].pointee.hasKeys ? item.memberToken : nil
         for entry in item.entries {
+            if entry.kind == .acknowledged { leases.forgetFailures(of: entry.sequence) }
             if let sender, let holder = leases.holder(of: entry.sequence), holder.token != sender {
                 continue
             }

@@ -98,7 +98,10 @@ extension InboxMachine {
                 InboxMember($0).map { $0.node == fence.node && $0.epoch <= fence.epoch } ?? false
             }
             var exists = true
-            for member in lost { exists = removeMember(index, member, position, output) > 0 }
+            for member in lost {
+                session.pointee.leases?.remove(member, isNodeLost: true)
+                exists = removeMember(index, member, position, output) > 0
+            }
             // Removing the last member may have removed the record.
             if exists { dispatchGroup(index, output) }
             return !lost.isEmpty

@@ -209,12 +209,17 @@ extension InboxMachine {
                 sessions[index].pointee.leases
                 ?? GroupLeases(isOrdered: InboxKeys.isOrderedGroup(credit.group.clientID))
             sessions[index].pointee.leases = leases
+            let queue = sessions[index].pointee.queue
+            leases.setDeliveriesMax(Int(sessions[index].pointee.declaration?.deliveriesMax ?? 0))
             leases.grant(
                 min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member,
                 address,
                 token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
-                fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0))
-            let queue = sessions[index].pointee.queue
+                fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0)
+            ) { queue?.index(of: $0) != nil }
+            if let newest = credit.held.max() {
+                leases.recordEarlierLease(newest, of: credit.member)
+            }
             if credit.tag != .none { leases.setTag(credit.tag, of: credit.member) }
             leases.claim(credit.held.filter { queue?.index(of: $0) != nil }, for: credit.member)
             leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }
@@ -415,7 +420,8 @@ extension InboxMachine {
                 let countAt = writer.count
                 writer.append(bigEndian: UInt16(1))
                 let bytes = writer.append(
-                    entry, one, values, owesPubrel: false, isRedelivery: false)
+                    entry, one, values, owesPubrel: false,
+                    isRedelivery: leases.failures.needsIsolation(one.sequence))
                 if bytes == nil {
                     // The row is not readable yet. The next credit triggers a retry.
                     writer.patch(bigEndian: UInt16(0), at: countAt)

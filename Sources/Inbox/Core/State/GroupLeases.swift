@@ -7,7 +7,7 @@ import KV
 /// A member refuses an entry that it may not read, and is not offered it again until its rules or
 /// its connection change. A revoked member is offered an entry only if no other online member can
 /// still accept it. An entry that all online members have refused stays in the queue, unless
-/// `takeUnreadable` returns it.
+/// `takeUnreadable` returns it. `DeliveryFailures` tells which entries must be delivered alone.
 final class GroupLeases {
     /// A member that is online.
     struct Member {
@@ -36,9 +36,15 @@ final class GroupLeases {
         var tag = MemberTag.none
         /// The oldest entry with its tag that was passed over because it had no room.
         var firstPassed = UInt64.max
+        /// Higher for a member that came online later.
+        var serial: UInt64 = 0
+        /// It gets no entry until it holds none, because one entry must be alone with it.
+        var isIsolating = false
+        /// How often it has repeated its credit since the first of `held` became the first.
+        var renewals = 0
 
         var room: Int {
-            heldBytes < InboxLimits.groupLeaseBytesPerMember
+            heldBytes < InboxLimits.groupLeaseBytesPerMember && !isIsolating
                 && refused.count < InboxLimits.groupRefusalsPerMember ? credit - held.count : 0
         }
     }
@@ -90,8 +96,14 @@ final class GroupLeases {
     private var passedBarrier: UInt64 = 0
     /// The members that hold entries from an earlier leader. Never iterated.
     private var claims: [UInt64: [UInt8]] = [:]
+    private(set) var failures = DeliveryFailures()
+    private var lastSerial: UInt64 = 0
+    /// The renewals of credit in this round. A round ends when there are as many as members.
+    private var renewalsInRound = 0
 
     init(isOrdered: Bool) { self.isOrdered = isOrdered }
+
+    var leasedCount: Int { holders.count }
 
     /// Whether a member is online whose subscription has not been revoked.
     var hasReader: Bool { members.contains { $0.level != .revoked } }
@@ -140,7 +152,9 @@ final class GroupLeases {
         if !claims.isEmpty { claims[entry.sequence] = nil }
         runs.recordLease(isSameMember: leaseTurn == member + 1, members: members.count)
         leaseTurn = member + 1
+        let isAlone = failures.needsIsolation(entry.sequence)
         change(member) {
+            if isAlone { $0.isIsolating = true }
             $0.held.append(entry.sequence)
             $0.heldBytes += byteCount
         }
@@ -151,7 +165,9 @@ final class GroupLeases {
         else { return }
         if holder.tag.isKey { nextUnleased = min(nextUnleased, keys.release(holder.tag)) }
         change(at) { member in
+            if member.held.first == sequence { member.renewals = 0 }
             if let held = member.held.firstIndex(of: sequence) { member.held.remove(at: held) }
+            if member.held.isEmpty { member.isIsolating = false }
             member.heldBytes -= holder.byteCount
         }
     }
@@ -176,26 +192,28 @@ final class GroupLeases {
     }
 
     /// Records that a member is online with the given credit. This replaces an earlier connection
-    /// of the same member.
+    /// of the same member. `isQueued` tells whether an entry still exists.
     func grant(
         _ credit: Int, to name: [UInt8], _ address: WorkerAddress, token: UInt64,
-        ownerEpoch: OwnerEpoch,
-        fenced: LivenessEpoch
+        ownerEpoch: OwnerEpoch, fenced: LivenessEpoch, isQueued: (UInt64) -> Bool
     ) {
         if let at = positions[name] {
             if members[at].address == address, members[at].token == token {
+                if credit <= members[at].credit { recordRenewal(by: at, isQueued) }
                 return change(at) { $0.credit = credit }
             }
             if ownerEpoch < members[at].ownerEpoch { return }
             remove(name)
         }
+        failures.memberConnected()
         membersChanged()
         positions[name] = members.count
+        lastSerial += 1
         members.append(
             Member(
                 name: name, nameHash: BucketHash.hash(name), address: address, token: token,
                 ownerEpoch: ownerEpoch, credit: credit,
-                fenced: fenced))
+                fenced: fenced, serial: lastSerial))
         if credit > 0 { withRoom += 1 }
         // Rescan from the start, because entries that this member has taken may have been skipped.
         nextUnleased = 0
@@ -210,8 +228,9 @@ final class GroupLeases {
         remove(gone.name)
     }
 
-    /// Removes a member. Its leased entries become available to other members.
-    func remove(_ name: [UInt8]) {
+    /// Removes a member. Its leased entries become available to other members. With `isNodeLost`,
+    /// they cannot be the cause.
+    func remove(_ name: [UInt8], isNodeLost: Bool = false) {
         defer { examineRefusals() }
         membersChanged()
         guard let at = positions.removeValue(forKey: name) else { return }
@@ -224,8 +243,10 @@ final class GroupLeases {
         if gone.room > 0 { withRoom -= 1 }
         nextUnleased = min(nextUnleased, gone.firstPassed)
         for sequence in gone.held {
-            if let tag = holders.removeValue(forKey: sequence)?.tag, tag.isKey {
-                _ = keys.release(tag)
+            let tag = holders.removeValue(forKey: sequence)?.tag ?? .none
+            if tag.isKey { _ = keys.release(tag) }
+            if !isNodeLost {
+                failures.recordReturn(sequence, key: tag, wasAlone: gone.held.count == 1)
             }
             nextUnleased = min(nextUnleased, sequence)
         }
@@ -244,7 +265,7 @@ final class GroupLeases {
         let lost = members.filter {
             $0.address.node == fence.node && $0.fenced < fence.epoch && InboxMember($0.name) == nil
         }
-        for member in lost { remove(member.name) }
+        for member in lost { remove(member.name, isNodeLost: true) }
     }
 
     // MARK: Entries for one member
@@ -259,6 +280,7 @@ final class GroupLeases {
         absent = nil
         reviewAbsent()
         reassignKeys()
+        if failures.affectsLeases { nextUnleased = 0 }
     }
 
     private func reassignKeys() {
@@ -273,12 +295,18 @@ final class GroupLeases {
         for sequence in sequences where !isLeased(sequence) { claims[sequence] = name }
     }
 
+    /// Tells a new leader how recently a member has had an entry; see `GroupKeys.recordEarlier`.
+    func recordEarlierLease(_ sequence: UInt64, of name: [UInt8]) {
+        if keys.recordEarlier(sequence, at: name) { reassignKeys() }
+    }
+
     /// Whether an entry must wait for those of an earlier strategy.
     func waits(_ sequence: UInt64, at barriers: [UInt64]) -> Bool {
         guard let barrier = barriers.last(where: { $0 <= sequence }), barrier > passedBarrier else {
             return false
         }
-        guard holders.isEmpty, members.allSatisfy({ $0.firstPassed == .max }) else { return true }
+        guard holders.isEmpty, !failures.hasStages, members.allSatisfy({ $0.firstPassed == .max })
+        else { return true }
         passedBarrier = barrier
         return false
     }
@@ -299,6 +327,9 @@ final class GroupLeases {
         if !claims.isEmpty, let name = claims[entry.sequence], let at = positions[name] {
             return .member(at)
         }
+        if failures.affectsLeases, !entry.member.isKey, let own = candidate(forSuspect: entry) {
+            return own
+        }
         guard entry.member != .none, withRoom > 0 else { return candidate(for: entry.sequence) }
         if entry.member.isKey {
             return member(forKeyOf: entry).map { candidate($0, for: entry) } ?? .skip
@@ -314,16 +345,23 @@ final class GroupLeases {
         return candidate(at, for: entry)
     }
 
-    /// Nil if all members have refused the entry.
+    /// Nil if all members have refused the entry, or if its key waits.
     private func member(forKeyOf entry: SessionQueue.Entry) -> Int? {
-        guard isRestricted else { return keys.member(for: entry.member, among: members, nil) }
+        switch failures.stage(of: entry) {
+        case .waiting, .failed: return nil
+        case .lastDelivery: if let newest = newestReader(of: entry) { return newest }
+        case nil: break
+        }
+        // The usual member is cached, and is also the best of any subset that has it.
+        let usual = keys.member(for: entry.member, among: members, nil)
+        guard isRestricted, let usual, !mayRead(entry, usual) else { return usual }
         return keys.member(for: entry.member, among: members) { self.mayRead(entry, $0) }
             ?? members.firstIndex { !$0.refused.contains(entry.sequence) }
     }
 
     private func candidate(_ at: Int, for entry: SessionQueue.Entry) -> Candidate {
         guard keys.admits(entry, to: members[at].name) else { return .skip }
-        if members[at].room > 0, entry.sequence < members[at].firstPassed { return .member(at) }
+        if entry.sequence < members[at].firstPassed, makeRoom(for: entry, at) { return .member(at) }
         members[at].firstPassed = min(members[at].firstPassed, entry.sequence)
         return .skip
     }
@@ -357,11 +395,98 @@ final class GroupLeases {
                         : entry.member == members[at].tag && mayRead(entry, at),
                     !isLeased(entry.sequence), keys.admits(entry, to: members[at].name)
                 else { continue }
-                if members[at].room > 0, offer(entry, at) { continue }
+                if makeRoom(for: entry, at), offer(entry, at) { continue }
                 members[at].firstPassed = entry.sequence
                 break
             }
         }
+    }
+
+    // MARK: Entries that fail
+
+    /// Whether the member can take the entry now. If the entry must be alone, the member gets no
+    /// others until it has finished those that it holds.
+    private func makeRoom(for entry: SessionQueue.Entry, _ at: Int) -> Bool {
+        guard members[at].room > 0 else { return false }
+        guard failures.needsIsolation(entry.sequence), !members[at].held.isEmpty else {
+            return true
+        }
+        change(at) { $0.isIsolating = true }
+        return false
+    }
+
+    /// Chooses for an entry without a key. Returns nil if the usual choice applies.
+    private func candidate(forSuspect entry: SessionQueue.Entry) -> Candidate? {
+        var chosen: Int?
+        switch failures.stage(of: entry) {
+        case .waiting, .failed: return .skip
+        case .lastDelivery: chosen = newestReader(of: entry)
+        case nil:
+            guard failures.needsIsolation(entry.sequence) else { return nil }
+            chosen = members.indices.first { members[$0].held.isEmpty && mayRead(entry, $0) }
+        }
+        if chosen == nil {
+            let usual = candidate(for: entry.sequence)
+            guard case .member(let at) = usual else { return usual }
+            chosen = at
+        }
+        if let chosen, makeRoom(for: entry, chosen) { return .member(chosen) }
+        firstSkipped = min(firstSkipped, entry.sequence)
+        return .skip
+    }
+
+    private func newestReader(of entry: SessionQueue.Entry) -> Int? {
+        members.indices.filter { mayRead(entry, $0) }.max {
+            members[$0].serial < members[$1].serial
+        }
+    }
+
+    private func examineAllAgain() {
+        reassignKeys()
+        nextUnleased = 0
+    }
+
+    /// A range has no clock while its log is idle, so the members' periodic credit measures time.
+    private func recordRenewal(by at: Int, _ isQueued: (UInt64) -> Bool) {
+        if !members[at].held.isEmpty { members[at].renewals += 1 }
+        renewalsInRound += 1
+        guard renewalsInRound >= members.count else { return }
+        renewalsInRound = 0
+        if failures.affectsLeases { examineAllAgain() }
+        failures.roundEnded(isQueued: isQueued)
+    }
+
+    func setDeliveriesMax(_ count: Int) {
+        guard count != failures.deliveriesMax else { return }
+        failures.setDeliveriesMax(count)
+        examineAllAgain()
+    }
+
+    /// The entry's lease must have ended. Without a limit on deliveries, it is leased again.
+    func reject(_ sequence: UInt64) {
+        failures.recordRejection(sequence)
+        if failures.deliveriesMax == 0 { nextUnleased = min(nextUnleased, sequence) }
+    }
+
+    /// Call it for an entry that leaves the queue.
+    func forgetFailures(of sequence: UInt64) {
+        if !failures.isEmpty, failures.forget(sequence) { examineAllAgain() }
+    }
+
+    /// The entry that keeps returning, or else the one that a member has held for longest.
+    func blocker(isQueued: (UInt64) -> Bool) -> GroupState.Message? {
+        if let returning = failures.mostReturned(isQueued: isQueued) { return returning }
+        let held = members.compactMap { member -> GroupState.Message? in
+            // The first renewal may have come at once.
+            let seconds = (member.renewals - 1) * InboxLimits.groupCreditSeconds
+            guard seconds >= InboxLimits.groupStuckSeconds,
+                let first = member.held.first, isQueued(first)
+            else { return nil }
+            let deliveries = failures.returnCount(of: first) + 1
+            return GroupState.Message(
+                first, .unacknowledged, deliveries: deliveries, seconds: seconds)
+        }
+        return held.max { ($0.seconds, $1.sequence) < ($1.seconds, $0.sequence) }
     }
 
     // MARK: Choosing a member
@@ -437,8 +562,7 @@ final class GroupLeases {
 
     private func accessChanged() {
         isRestricted = members.contains { $0.level != .full }
-        reassignKeys()
-        nextUnleased = 0
+        examineAllAgain()
     }
 
     /// Returns the refused entries that the caller must drop, and never leases them again:

@@ -5,8 +5,9 @@ import MQTT
 ///
 /// ```
 ///   value:  age in milliseconds u64 | queue bytes u64 | strategy u8 | keeps u8 | is deleted u8
-///           | filter
+///           | filter [ | 00 | deliveries u16 | acknowledgement timeout in milliseconds u64 ]
 /// ```
+/// The part in brackets is stored only if `limitsFailures`, from `ClusterVersion.definitions` on.
 package struct StoredGroup: StoredRecord {
     package static let kind = StoredKind.group
     /// The declared groups of the cluster. Every node keeps their definitions in memory.
@@ -22,6 +23,11 @@ package struct StoredGroup: StoredRecord {
     /// Zero for no limit, and for the tenant's limit.
     package var age = Duration.zero
     package var queueBytes = 0
+    /// A message that fails this often becomes a dead letter. Zero for no limit.
+    package var deliveriesMax = 0
+    /// A member that does not acknowledge its oldest message in this time is disconnected. Zero for
+    /// no limit.
+    package var acknowledgementTimeout = Duration.zero
     /// The record is a tombstone, and is removed after the group's route.
     package var isDeleted = false
 
@@ -36,6 +42,7 @@ package struct StoredGroup: StoredRecord {
     /// What its members subscribe to.
     package var subscription: String { "$share/\(name)/\(filter)" }
     package var ageMilliseconds: UInt64 { UInt64(age / .milliseconds(1)) }
+    package var limitsFailures: Bool { deliveriesMax > 0 || acknowledgementTimeout > .zero }
 
     package var problem: String? {
         TenantName(name) == nil || !TopicFilter.isValid(Array(subscription.utf8))
@@ -49,7 +56,12 @@ package struct StoredGroup: StoredRecord {
         writer.append(strategy.code)
         writer.append(keepsWithoutMembers ? 1 : 0)
         writer.append(isDeleted ? 1 : 0)
-        return writer.array + filter.utf8
+        writer.append(Array(filter.utf8))
+        guard limitsFailures else { return writer.array }
+        writer.append(UInt8(0))
+        writer.append(bigEndian: UInt16(clamping: deliveriesMax))
+        writer.append(bigEndian: UInt64(acknowledgementTimeout / .milliseconds(1)))
+        return writer.array
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
@@ -71,7 +83,18 @@ package struct StoredGroup: StoredRecord {
         strategy = GroupStrategy(code: try reader.readUInt8(value))
         keepsWithoutMembers = try reader.readUInt8(value) != 0
         isDeleted = try reader.readUInt8(value) != 0
-        guard !reader.isAtEnd else { throw ByteShortage() }
-        filter = value.string(try reader.take(reader.remaining))
+        var text: [UInt8] = []
+        while !reader.isAtEnd {
+            let byte = try reader.readUInt8(value)
+            guard byte == 0 else {
+                text.append(byte)
+                continue
+            }
+            deliveriesMax = Int(try reader.readUInt16(value))
+            acknowledgementTimeout = .milliseconds(try reader.readUInt64(value))
+            break
+        }
+        guard !text.isEmpty, reader.isAtEnd else { throw ByteShortage() }
+        filter = String(decoding: text, as: UTF8.self)
     }
 }

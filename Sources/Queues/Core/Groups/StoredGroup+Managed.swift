@@ -4,7 +4,7 @@ import Policy
 
 /// A group's queue ignores the declaration of an earlier revision.
 extension StoredGroup: ManagedDefinition {
-    package var managedQueues: [AdminSessionName] { [queue] }
+    package var managedQueues: [AdminSessionName] { [queue, deadLetterQueue] }
 
     package func check(replacing old: StoredGroup?, in all: StoredConfiguration) throws(QueueError)
     {
@@ -21,6 +21,11 @@ extension StoredGroup: ManagedDefinition {
     }
 
     package func step(observed: QueueObservation) -> QueueStep {
+        // The first dead letter creates their queue.
+        if observed.name == deadLetterQueue {
+            return isDeleted && !observed.wasChanged
+                ? .propose(.removal(of: observed.name.inboxName)) : .inForce
+        }
         guard let result = observed.results.first else {
             return .query(.declaration(observed.name.inboxName))
         }

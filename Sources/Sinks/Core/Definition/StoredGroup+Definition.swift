@@ -5,11 +5,17 @@ import Policy
 extension StoredGroup {
     /// From the smallest `SessionQueueBytes` to a size that is no limit in practice.
     private static let queueSizes = (1 << 10)...(1 << 40)
+    /// One failure cannot be told from a deployment.
+    private static let deliveryCounts = 2...1_000
+    private static let acknowledgementTimeouts = Duration.seconds(1)...Duration.seconds(86_400)
 
     package init(_ name: String, in tenant: TenantName, json: [UInt8]) throws(DefinitionError) {
         let reader = try DefinitionReader(
             name: name, json: json,
-            fields: ["filter", "strategy", "keepWithoutMembers", "maxAge", "queueBytes"])
+            fields: [
+                "filter", "strategy", "keepWithoutMembers", "maxAge", "queueBytes", "maxDeliveries",
+                "ackTimeout",
+            ])
         self.init(
             name, in: tenant,
             filter: try reader.required("filter", example: "jobs/#", TopicText.filter))
@@ -17,6 +23,9 @@ extension StoredGroup {
         keepsWithoutMembers = try reader.flag("keepWithoutMembers") ?? false
         age = try reader.duration("maxAge", in: DefinitionReader.messageAges) ?? .zero
         queueBytes = try reader.size("queueBytes", in: Self.queueSizes) ?? 0
+        deliveriesMax = try reader.number("maxDeliveries", in: Self.deliveryCounts) ?? 0
+        acknowledgementTimeout =
+            try reader.duration("ackTimeout", in: Self.acknowledgementTimeouts) ?? .zero
     }
 
     private static func strategy(_ text: String) throws(DefinitionError) -> GroupStrategy {

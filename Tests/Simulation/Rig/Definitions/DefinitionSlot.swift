@@ -52,7 +52,8 @@ struct DefinitionSlot {
 
     /// The queues that must exist. Nothing here makes dead letters.
     static func queues(of record: any ManagedDefinition) -> [AdminSessionName] {
-        (record as? StoredConnector)?.queues ?? record.managedQueues
+        if let group = record as? StoredGroup { return [group.queue] }
+        return (record as? StoredConnector)?.queues ?? record.managedQueues
     }
 
     var routesPerQueue: Int { kind == .group ? 1 : 2 }

@@ -25,6 +25,11 @@ struct PauseReasons: OptionSet {
     /// The reasons for which a packet stays in the input, to be handled again.
     static var repeatsPacket: PauseReasons { authorization.union(earlierWill) }
 
+    /// The reasons that can keep an acknowledgement unread for long, by no fault of the client.
+    static var delaysAcknowledgements: PauseReasons {
+        busy.subtracting(.outputBacklog).union(.bandwidth)
+    }
+
     /// The reasons that arise from an earlier packet of the connection that is not finished.
     static let busy: PauseReasons = [
         .controlPacket, .openPublishes, .authorization, .memoryPressure, .outputBacklog,

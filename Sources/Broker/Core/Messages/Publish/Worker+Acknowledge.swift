@@ -10,7 +10,9 @@ extension Worker {
             handlePubrel(packetID, session)
             return
         }
-        if type == .puback, session.pointee.windows.isStored, finishLeased(packetID, session) {
+        if type == .puback, session.pointee.windows.isStored,
+            finishLeased(packetID, isRefused: packet.reasonCode.isFailure, session)
+        {
             sendQueued(session)
             return
         }
@@ -26,11 +28,14 @@ extension Worker {
         case .finished(let sequence, let isRefused):
             session.pointee.windows.recordFinished(1, now: now)
             recordConfirmed(type, packetID, isRefused: isRefused, session)
-            if isRefused { countRefused(type, session) }
+            var wasLeased = false
             if session.pointee.windows.isStored {
                 acknowledgeStored(sequence, type == .puback ? .puback : .finished, session)
             } else if let share = session.pointee.cold?.share {
-                finishFlight(sequence, share, session)
+                wasLeased = finishFlight(sequence, isRefused: isRefused, share, session)
+            }
+            if isRefused, !wasLeased {
+                countRefused(type == .puback ? .atLeastOnce : .exactlyOnce, nil, session)
             }
             sendQueued(session)
         case .release(let sequence):
@@ -54,18 +59,23 @@ extension Worker {
     }
 
     /// Counts a message that the receiver acknowledged with a failure code. The message is not
-    /// redelivered to another receiver.
-    private func countRefused(_ type: PacketType, _ session: SessionHandle) {
+    /// redelivered to another receiver. `block` is its record, if this worker has kept that.
+    func countRefused(_ qos: QoS, _ block: SharedBlock?, _ session: SessionHandle) {
         let reason = DropReason.receiverRefused
-        let isAtLeastOnce = type == .puback
+        let isAtLeastOnce = qos == .atLeastOnce
+        let topic =
+            block.map {
+                let message = Message(record: $0.bytes, tenant: session.pointee.tenant)
+                return String(decoding: message.topicName, as: UTF8.self)
+            } ?? ""
         countDrop(
             reason, kind: isAtLeastOnce ? .qos1Dropped : .qos2Dropped, session.pointee.tenant
         ) {
             record(session) {
                 .push(
                     isAtLeastOnce
-                        ? .qos1Dropped(topic: "", filter: "", size: 0, reason: reason)
-                        : .qos2Dropped(topic: "", filter: "", size: 0, reason: reason))
+                        ? .qos1Dropped(topic: topic, filter: "", size: 0, reason: reason)
+                        : .qos2Dropped(topic: topic, filter: "", size: 0, reason: reason))
             }
         }
     }

@@ -45,7 +45,11 @@ struct GroupAcknowledgements {
     ) {
         // An acknowledged sequence stays in `held` until the group has committed the
         // acknowledgement, because a new leader may lease it again.
-        if kind == .released { membership.held.remove(sequence) }
+        if kind == .acknowledged {
+            membership.newestAcknowledged = sequence
+        } else {
+            membership.held.remove(sequence)
+        }
         membership.acknowledgements.append(
             AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
         mark(membership)

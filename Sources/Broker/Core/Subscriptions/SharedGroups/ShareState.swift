@@ -55,6 +55,11 @@ final class GroupMembership {
     private var leaderTerm: UInt64 = 0
     /// The newest term whose leader was told what the member holds.
     var claimedTerm: UInt64 = 0
+    /// The newest lease that the client has acknowledged, or 0.
+    var newestAcknowledged: UInt64 = 0
+    /// The group gives it nothing more until it has acknowledged its latest lease.
+    var isIsolating = false
+    var deadline = AcknowledgementDeadline()
     /// That of `group`.
     let routingKey: [UInt8]
 
@@ -82,14 +87,28 @@ final class GroupMembership {
 
     /// Whether the group is declared with a strategy that keeps each key at one member.
     func hasKeys(_ options: WorkerOptions) -> Bool {
+        declaration(options)?.strategy ?? .balanced != .balanced
+    }
+
+    /// Nil unless the group is declared.
+    func declaration(_ options: WorkerOptions) -> StoredGroup? {
         guard let configuration = options.configurationStore?.snapshot,
             configuration.count(of: .group) > 0,
             let name = SharedName(filter)?.group.name,
             let tenant = group.tenant.withRawSpan({ TenantName(bytes: $0) }),
             let record = configuration.group(String(decoding: name, as: UTF8.self), in: tenant)?
                 .record
-        else { return false }
-        return record.strategy != .balanced && filter.elementsEqual(record.subscription.utf8)
+        else { return nil }
+        return filter.elementsEqual(record.subscription.utf8) ? record : nil
+    }
+
+    /// What a new leader is told. With the strategy `single`, an acknowledged lease shows it which
+    /// member was active.
+    func claims(_ options: WorkerOptions) -> [UInt64] {
+        guard held.isEmpty, newestAcknowledged > 0, declaration(options)?.strategy == .single else {
+            return held.sorted()
+        }
+        return [newestAcknowledged]
     }
 
     /// Returns false for the push of a former leader whose successor has pushed already. That one
@@ -113,7 +132,7 @@ final class GroupMembership {
     /// the group's queue.
     func mayHoldAcknowledgements(receiveMaximum: Int, _ limits: QueueLimits) -> Bool {
         finished.messages == acknowledgements.count && !acknowledgements.isEmpty && !isLeaving
-            && held.count <= min(receiveMaximum, creditMax) / 2
+            && !isIsolating && held.count <= min(receiveMaximum, creditMax) / 2
             && HeldAcknowledgements.mayHold(finished, in: limits)
     }
 
@@ -333,6 +352,8 @@ final class ShareState {
     /// the member.
     var workersNotifiedBusy: [RemoteMember] = []
     var backlog = MemberBacklog()
+    /// Whether a timer of the kind `groupDeadline` is set for the session.
+    var hasDeadlineTimer = false
 
     deinit {
         for run in takeRuns() { run.block.release() }
@@ -390,13 +411,10 @@ final class ShareState {
         return memberships
     }
 
-    /// Whether the client has yet to acknowledge a message from the queue of this group.
-    func hasLeases(of membership: GroupMembership) -> Bool {
-        func isLease(_ flight: SharedInFlightMessage) -> Bool {
-            flight.membership === membership && flight.sequence != 0
-        }
-        return flights.values.contains(where: isLease) || leased.values.contains(where: isLease)
-            || waiting.values.contains(where: isLease)
+    /// The oldest message from the queue of this group that the client has yet to acknowledge.
+    func oldestLease(of membership: GroupMembership) -> UInt64? {
+        (Array(flights.values) + leased.values + waiting.values)
+            .filter { $0.membership === membership && $0.sequence != 0 }.map(\.sequence).min()
     }
 
     /// Whether a sent message is still held for its group.

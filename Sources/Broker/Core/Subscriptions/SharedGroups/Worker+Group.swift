@@ -133,7 +133,7 @@ extension Worker {
             return
         }
         flushAcknowledgements(of: membership)
-        if share?.hasLeases(of: membership) == true, membership.hasKeys(options) {
+        if share?.oldestLease(of: membership) != nil, membership.hasKeys(options) {
             return retryLater(.leave(membership))
         }
         let command = GroupLeaveCommand(group: membership.group, member: membership.name)
@@ -292,7 +292,7 @@ extension Worker {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
                 membership.claimedTerm = max(membership.claimedTerm, wanted.term)
-                guard membership.isGranted, !membership.held.isEmpty else { continue }
+                guard membership.isGranted, !membership.claims(options).isEmpty else { continue }
                 grantGroupCredit(membership, session, claimsLeases: true)
             }
         }
@@ -315,6 +315,7 @@ extension Worker {
         let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
         let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
         sendGroupCredit(membership, session, UInt32(credit), access, claimsLeases: claimsLeases)
+        watchDeadline(of: membership, session)
     }
 
     private func sendGroupCredit(
@@ -326,7 +327,7 @@ extension Worker {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
-        if claimsLeases { message.held = membership.held.sorted() }
+        if claimsLeases { message.held = membership.claims(options) }
         if sendBuffer.versions.active >= .budgets,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {
@@ -522,7 +523,7 @@ extension Worker {
 
     /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
     /// the PUBACK is for the session's own queue.
-    func finishLeased(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
+    func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool {
         guard InboxLimits.leasedPacketIDs.contains(packetID),
             let share = session.pointee.cold?.share,
             let flight = share.leased.removeValue(forKey: packetID)
@@ -537,16 +538,27 @@ extension Worker {
         if session.pointee.flags.contains(.sharesFull) {
             share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
         }
-        groupAcknowledgements.finish(flight)
+        if isRefused {
+            finishRefused(flight, session)
+        } else {
+            groupAcknowledgements.finish(flight)
+        }
         return true
     }
 
-    /// Finishes a shared message that the client has acknowledged, whatever the reason code
-    /// [MQTT-4.8.2-6].
-    func finishFlight(_ sequence: UInt64, _ share: ShareState, _ session: SessionHandle) {
+    /// Finishes a shared message that the client has acknowledged. Returns whether it was leased.
+    @discardableResult
+    func finishFlight(
+        _ sequence: UInt64, isRefused: Bool = false, _ share: ShareState, _ session: SessionHandle
+    ) -> Bool {
         endRuns(1, share, session)
-        guard let flight = share.flights.removeValue(forKey: sequence) else { return }
+        guard let flight = share.flights.removeValue(forKey: sequence) else { return false }
         flight.membership.finishedCount += 1
-        groupAcknowledgements.finish(flight)
+        if isRefused {
+            finishRefused(flight, session)
+        } else {
+            groupAcknowledgements.finish(flight)
+        }
+        return true
     }
 }

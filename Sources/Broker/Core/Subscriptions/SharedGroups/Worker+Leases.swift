@@ -87,6 +87,7 @@ extension Worker {
             return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
+        membership.isIsolating = entry.flags.isRedelivery
         let lease = GroupLease(
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,

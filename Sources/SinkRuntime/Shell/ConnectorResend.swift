@@ -1,0 +1,75 @@
+import Base
+import EventLoops
+import Policy
+import Queues
+import Sinks
+
+/// Sends the dead letters of a sink or source on their way again, under its current definition.
+struct ConnectorResend {
+    private let assignment: ConnectorAssignment
+    private let channel: NodeChannel
+    private let deadline: Instant
+
+    init(_ record: StoredConnector, _ channel: NodeChannel, deadline: Instant) throws(QueueError) {
+        let configuration = try channel.currentConfiguration()
+        guard let stored = configuration.connector(record.role, record.name) else { throw .lost }
+        assignment = try ConnectorAssignment(stored, in: configuration)
+        self.channel = channel
+        self.deadline = deadline
+    }
+
+    private var record: StoredConnector { assignment.record }
+
+    /// Queues the sink's own letters, and publishes the received ones. Returns the failure of each.
+    func resend(_ letters: [DeadLetter]) throws(QueueError) -> [ConnectorFailure?] {
+        var failures = [ConnectorFailure?](repeating: nil, count: letters.count)
+        var outbound: [Int] = []
+        var inbound = [(index: Int, message: SinkMessage)]()
+        for (index, letter) in letters.enumerated() {
+            guard letter.message.clientID == record.inboundPublisher else {
+                outbound.append(index)
+                continue
+            }
+            do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
+        }
+        let isDone = try ManagedQueue.append(
+            outbound.map { letters[$0].message }, to: record, channel)
+        for (index, isDone) in zip(outbound, isDone) where !isDone {
+            failures[index] = ConnectorFailure(
+                .temporary, "\(record.subject) is full; replay the rest when it has room")
+        }
+        let result = try publish(inbound.map(\.message))
+        for (index, _) in inbound.dropFirst(result.handled) { failures[index] = result.failure }
+        for rejection in result.rejections where rejection.offset < result.handled {
+            failures[inbound[rejection.offset].index] = ConnectorFailure(.message, rejection.reason)
+        }
+        return failures
+    }
+
+    /// Applies the current definition to a received message, unless it has passed one already.
+    private func prepare(_ letter: DeadLetter) throws(ConnectorFailure) -> SinkMessage {
+        guard !letter.isShortened else {
+            throw ConnectorFailure(.message, "the letter has only the start of its message")
+        }
+        guard !LocalPublish.hasRejected(letter) else { return letter.message }
+        do {
+            var message = try (assignment.definition.source?.publish ?? Republish()).apply(
+                to: letter.message)
+            for sink in assignment.pairedSinks { sink.mark(&message) }
+            return message
+        } catch {
+            throw ConnectorFailure(.message, error.reason)
+        }
+    }
+
+    private func publish(_ messages: [SinkMessage]) throws(QueueError) -> SendResult {
+        var publish = LocalPublish(messages[...], by: record, channel)
+        while EventLoop.clock < deadline + ManagementLimits.requestTime, !channel.isClosed {
+            let signals = channel.wakeup.count
+            if let result = publish.result() { return result }
+            channel.wakeup.wait(
+                after: signals, until: EventLoop.clock + ManagementLimits.waitSlice)
+        }
+        throw QueueError(.refused(.unknown))
+    }
+}

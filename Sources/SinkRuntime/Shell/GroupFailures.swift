@@ -1,0 +1,89 @@
+import Base
+import EventLoops
+import Inbox
+import NodeAPI
+import NodeServices
+import Policy
+import Queues
+import Sinks
+
+/// Moves messages between the queue of a declared group and its dead letters.
+///
+/// A message leaves one queue only after the other has it, so a failure can repeat it but never
+/// lose it. It blocks the thread that uses its channel.
+package struct GroupFailures {
+    private let group: StoredGroup
+    private let queue: ManagedQueue
+
+    init(_ group: StoredGroup, _ channel: NodeChannel) {
+        self.group = group
+        queue = ManagedQueue(group.queue, channel)
+    }
+
+    /// Makes a dead letter of the message with this sequence number, or of the one that holds the
+    /// group up.
+    package static func skip(_ sequence: UInt64?, of group: StoredGroup, on gateway: AdminGateway)
+        async throws(QueueError)
+    {
+        try await NodeChannel.run(on: gateway) { try GroupFailures(group, $0).skip(sequence) }
+    }
+
+    private func skip(_ wanted: UInt64?) throws(QueueError) {
+        try queue.channel.require(.definitions, for: "the dead letters of groups")
+        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        guard let state = GroupState.decode(try queue.query(.groupState(queue.session))) else {
+            throw QueueError(.refused(.busy))
+        }
+        guard let sequence = wanted ?? state.blocker?.sequence else {
+            throw QueueError(
+                .conflict,
+                "\(group.subject) is not stuck at a message: it has \(state.messages) queued, and "
+                    + "\(state.onlineMembers) members online")
+        }
+        let gone = QueueError(
+            .conflict,
+            "message \(sequence) of \(group.subject) is not waiting for its delivery; it may have "
+                + "been acknowledged meanwhile. Nothing was skipped")
+        guard let message = try queue.message(sequence) else { throw gone }
+        let cause = state.blocker.flatMap { $0.sequence == sequence ? "it " + $0.history : nil }
+        let letters = DeadLetterQueue(of: .group(group), queue.channel, deadline: deadline)
+        let letter = try letters.addSkipped(message, cause: cause)
+        guard try remove([sequence], from: state) != [.ok] else { return }
+        try letters.remove(letter.id, replays: false)
+        throw gone
+    }
+
+    /// Makes dead letters of some of the messages that have failed, and returns those. Returns none
+    /// if the letters are full.
+    func storeLetters(for state: GroupState) throws(QueueError) -> [DeadLetter] {
+        var found: [(sequence: UInt64, letter: SinkMessage)] = []
+        var bytes = 0
+        for failed in state.failed where bytes < ManagementLimits.writeBytes {
+            guard let message = try queue.message(failed.sequence) else { continue }
+            bytes += message.byteCount
+            found.append(
+                (failed.sequence, message.asDeadLetter(reason: "the message " + failed.history)))
+        }
+        let limits = QueueLimits(bytes: ManagementLimits.deadLetterBytes, .refuse)
+        let isStored = try ManagedQueue(group.deadLetterQueue, queue.channel).append(
+            found.map(\.letter), creatingWith: limits)
+        let stored = zip(found, isStored).filter(\.1).map(\.0)
+        if !stored.isEmpty { _ = try remove(stored.map(\.sequence), from: state) }
+        return stored.map { DeadLetter($0.letter) }
+    }
+
+    /// Queues the messages of letters for the group again, and returns the failure of each.
+    func resend(_ letters: [DeadLetter]) throws(QueueError) -> [ConnectorFailure?] {
+        let full = ConnectorFailure(
+            .temporary, "\(group.subject) is full; replay the rest when it has room")
+        return try queue.returnToGroup(letters.map(\.message)).map { $0 ? nil : full }
+    }
+
+    private func remove(_ sequences: [UInt64], from state: GroupState) throws(QueueError)
+        -> [InboxStatus]
+    {
+        let command = GroupRemoveCommand(
+            queue.session, incarnation: state.incarnation, sequences: sequences)
+        return BatchResult.decode(try queue.propose(.groupRemove(command)))?.statuses ?? []
+    }
+}
