@@ -16,7 +16,8 @@ from typing import NoReturn
 
 import skips
 
-PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+PR_SET_PDEATHSIG, PR_CAPBSET_DROP, PR_SET_CHILD_SUBREAPER = 1, 24, 36
+CAP_SYS_NICE = 23
 STOP_SIGNALS = [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]
 # How long the processes of a step get between SIGTERM and SIGKILL.
 GRACE_SECONDS = 5
@@ -70,6 +71,17 @@ def children() -> list[int]:
     return found
 
 
+def lower_priority(niceness: int) -> None:
+    """Applies to this process and all that it starts.
+
+    SwiftPM's threads reset their niceness to 0 if they may, and the compilers inherit that.
+    Root therefore gives up that right.
+    """
+    if niceness:
+        os.nice(niceness)
+        ctypes.CDLL(None).prctl(PR_CAPBSET_DROP, ctypes.c_ulong(CAP_SYS_NICE), 0, 0, 0)
+
+
 class Supervisor:
     """The parent process of one step's command.
 
@@ -107,7 +119,7 @@ class Supervisor:
 
     def run(self) -> str:
         """Runs the command, and returns the problem, if any."""
-        os.nice(self.step.lane.niceness)
+        lower_priority(self.step.lane.niceness)
         shell = os.posix_spawnp(
             "bash", ["bash", "-euo", "pipefail", "-c", self.step.command], os.environ,
             file_actions=[

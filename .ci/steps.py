@@ -42,8 +42,8 @@ NARROWING_VARIABLES = [
 
 # The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.
 BUILD = Lane("build", width=1, niceness=10)
-# Work that only computes. It fills the time in which the build cannot use every core.
-BACKGROUND = Lane("background", width=2, niceness=19)
+# Work that only computes. It gets half the share of the build; with less, it could starve until its time limit.
+BACKGROUND = Lane("background", width=2, niceness=13)
 # Tests of real processes, which mostly wait.
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)

@@ -53,6 +53,10 @@ class RunnerTests(unittest.TestCase):
         self.assertEqual(self.problems(Step("a", command, WIDE, 5)), [""])
         self.assertFalse(Path("/proc", Path("process").read_text().strip()).exists())
 
+    def test_a_step_cannot_undo_the_niceness_of_its_lane(self) -> None:
+        command = 'test "$(nice -n -5 nice)" = "$(nice)"'
+        self.assertEqual(self.problems(Step("a", command, Lane("yielding", width=1, niceness=5), 5)), [""])
+
     def test_steps_of_a_wide_lane_run_together(self) -> None:
         problems = self.problems(
             Step("pipe", "mkfifo pipe", WIDE, 5),
