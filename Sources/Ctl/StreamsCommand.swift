@@ -28,7 +28,8 @@ struct StreamsCommand: ParsableCommand {
         @Option(help: "A filter of the topics to keep. May be repeated.") var topic: [String] = []
         @Option(help: "What is indexed: topic, or a level such as topic[1]. (default: topic)")
         var key: String?
-        @Option(help: "The number of partitions. (default: 1)") var partitions: String?
+        @Option(help: "The number of partitions. (default: one for each 4GiB)") var partitions:
+            String?
         @Option(help: "How long messages are kept. (default: 7d)") var age: String?
         @Option(help: "How much is kept. (default: 1GiB)") var bytes: String?
         @OptionGroup var options: CtlOptions
@@ -164,20 +165,32 @@ struct StreamsCommand: ParsableCommand {
     /// `apus ctl streams purge`.
     struct Purge: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete the older messages of a stream.")
+            abstract: "Delete the older messages of a stream, or those of some topics.")
 
         @OptionGroup var target: Target
-        @Option(help: "A date, an age such as 12h, or now for all messages.") var before: String
+        @Option(help: "A date, an age such as 12h, or now for all messages.") var before: String?
+        @Option(help: "Only the messages whose topics match this filter.") var filter: String?
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let status = try api.send(.post, target.path("purge"), body: ["before": .text(before)])
+            guard before != nil || filter != nil else {
+                throw CtlError(.usage, "give --before, --filter or both")
+            }
+            var purged = 0
+            var status: JSONValue = .null
+            repeat {
+                let body = JSONValue.fields([
+                    "before": before.json, "filter": filter.json, "cursor": status["cursor"],
+                ])
+                status = try api.send(.post, target.path("purge"), body: body)
+                purged += status["purged"]?.integer ?? 0
+            } while status["cursor"] != nil
+            let left =
+                "Messages left in the stream \(status.cell("name")): \(status.cell("messages"))."
+            guard filter != nil else { return CtlReport(json: status, text: left) }
             return CtlReport(
-                json: status,
-                text:
-                    "Messages left in the stream \(status.cell("name")): "
-                    + "\(status.cell("messages"))."
-            )
+                json: status.setting("purged", to: .integer(purged)),
+                text: "Messages purged: \(purged). " + left)
         }
     }
 

@@ -1,5 +1,6 @@
 import Base
 import JSONCoding
+import MQTT
 import NodeAPI
 import Policy
 import Queues
@@ -8,7 +9,8 @@ import Sinks
 /// Endpoints for the streams of a tenant.
 enum StreamEndpoint {
     private struct Purge: Decodable {
-        let before: JSONValue
+        let before: JSONValue?
+        let filter, cursor: String?
     }
 
     private static let one = "/api/v1/streams/{name}"
@@ -65,11 +67,13 @@ enum StreamEndpoint {
         try request.requireJSON()
         let tenant = try request.tenant()
         let condition = try request.condition()
+        let existing = request.configurationStore.snapshot.stream(
+            request.parameters[0], in: tenant)?.record
         let record: StoredStream
         do {
             record = try StoredStream(
                 request.parameters[0], in: tenant, number: SecureRandom.uint64() >> 16,
-                json: request.body)
+                json: request.body, partitions: existing?.partitions)
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
@@ -90,13 +94,30 @@ enum StreamEndpoint {
 
     private static func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let record = try find(request).record
-        let before = try request.decode(Purge.self).before
+        let stored = try find(request)
+        let body = try request.decode(Purge.self)
+        let before = body.before ?? (body.filter == nil ? "" : "now")
         let text = before.text ?? before.integer.map(String.init) ?? ""
         let time = WallTime(moment: text, now: request.wallTime)
         guard time != nil || text == "now" else { throw .member("before", "now, " + momentForms) }
-        try await run(request) { try $0.purge(record, before: time) }
-        return try await show(request)
+        let filter = body.filter.map { Array($0.utf8) }
+        guard filter.map(TopicFilter.isValid) != false else {
+            throw .member("filter", "a topic filter")
+        }
+        guard let start = body.cursor.map(StreamPurge.Place.init) ?? StreamPurge.Place() else {
+            throw .member("cursor", "the cursor of the previous response")
+        }
+        let (outcome, status) = try await run(request) {
+            (
+                try $0.purge(stored.record, before: time, filter: filter, from: start),
+                $0.status(of: [stored])[0]
+            )
+        }
+        let result = json(status).adding([
+            "purged": filter == nil ? nil : .number(outcome.erased),
+            "cursor": outcome.next.map { .text($0.description) },
+        ])
+        return .versioned(result, stored.revision)
     }
 
     static let momentForms =

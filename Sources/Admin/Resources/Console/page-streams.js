@@ -92,7 +92,7 @@ function askForStream(tenant, old) {
       input("Keep at most", "bytes", { value: keep.bytes, required: true }),
       !old && [
         input("Key", "key", { value: "topic" }, "topic[1] indexes the second level."),
-        input("Partitions", "partitions", { value: "1" }, "Each holds up to 4 GiB."),
+        input("Partitions", "partitions", {}, "Each holds up to 4 GiB. By default, as many as the size needs."),
       ]),
   ], async (values) => {
     const { name, tenant: owner } = old ?? values;
@@ -100,7 +100,7 @@ function askForStream(tenant, old) {
     const isUnchanged = values.topics === topics.join(", ");
     await request("PUT", streamPath(name), { tenant: owner }, {
       topics: isUnchanged ? topics : values.topics.split(",").map((one) => one.trim()),
-      key, partitions, keep: { age: values.age, bytes: values.bytes },
+      key, partitions: partitions || undefined, keep: { age: values.age, bytes: values.bytes },
     }, ifUnchanged(old?.revision)).catch((error) => {
       if (!hasStatus(error, "preconditionFailed")) throw error;
       throw new Error(old ? "Somebody else has changed the stream." : "That name is in use.");

@@ -104,7 +104,11 @@ package struct InboxRowReader {
         // Their positions refer to the old ranges.
         case .unfinishedReplays: return .obsolete
         case .streamHead: return readStreamHead(&value)
-        case .streamMessage: return key.u64() >= firstOffset ? .streamMessage : .other
+        case .streamMessage:
+            // The time of appending comes first.
+            _ = value.u64()
+            let isErased = ErasedTopic.decodeRow(value.slice(value.remaining)) != nil
+            return key.u64() >= firstOffset && !isErased ? .streamMessage : .other
         case .delayed: return .delayedMessage
         case .outbox, .source, .will, .idempotency, .streamSegment, .streamSlot, .replay,
             .declaration:

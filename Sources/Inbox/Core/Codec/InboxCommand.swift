@@ -40,6 +40,7 @@ package enum InboxCommand: Equatable, Sendable {
     /// Replaces all unfinished replays of a session.
     case keepReplays(SessionName, OwnerEpoch, [UnfinishedReplay])
     case groupRemove(GroupRemoveCommand)
+    case eraseStream(EraseStreamCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -47,7 +48,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
-        case audit, markStreamLoss, keepReplays, groupRemove
+        case audit, markStreamLoss, keepReplays, groupRemove, eraseStream
     }
 
     var kind: Kind {
@@ -82,6 +83,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .markStreamLoss: .markStreamLoss
         case .keepReplays: .keepReplays
         case .groupRemove: .groupRemove
+        case .eraseStream: .eraseStream
         }
     }
 
@@ -125,6 +127,7 @@ package enum InboxCommand: Equatable, Sendable {
             declaration.encode(into: &writer)
             declaration.encodeEnd(into: &writer)
         case .groupRemove(let command): command.encode(into: &writer)
+        case .eraseStream(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -182,6 +185,7 @@ package enum InboxCommand: Equatable, Sendable {
                     SessionName(&fields),
                     GroupDeclaration(&fields).readingEnd(&fields))
             case .groupRemove: .groupRemove(GroupRemoveCommand(&fields))
+            case .eraseStream: .eraseStream(EraseStreamCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

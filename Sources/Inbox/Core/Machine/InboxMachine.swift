@@ -163,6 +163,7 @@ package final class InboxMachine: RangeMachine {
         case .forgetSources(let command): forgetSources(command, output)
         case .defineStream(let command): defineStream(command, position, output)
         case .purgeStream(let command): purgeStream(command, output)
+        case .eraseStream(let command): eraseStream(command, output)
         case .feed(let command): feed(command, position, output)
         case .declareGroup(let group, let declaration):
             declareGroup(group, declaration, position, output)

@@ -9,7 +9,7 @@ extension InboxMachine {
                 return writer.append(status: .noSession)
             }
             let segments = log.sealed + [log.open]
-            let messages = segments.reduce(0) { $0 + $1.end - max($1.first, log.first) }
+            let messages = segments.reduce(0) { $0 + $1.messages(from: log.first) }
             writer.append(status: .ok)
             writer.append(bigEndian: log.generation)
             writer.append(extras(index).intents.isEmpty ? 0 : 1)
@@ -18,6 +18,11 @@ extension InboxMachine {
             {
                 writer.append(bigEndian: field)
             }
+            guard version >= .definitions, log.erasedEnd > 0 || log.deletingAt != nil else {
+                return
+            }
+            writer.append(bigEndian: log.erasedEnd)
+            writer.append(bigEndian: log.deletingAt ?? .max)
         }
     }
 

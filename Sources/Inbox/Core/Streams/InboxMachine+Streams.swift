@@ -45,9 +45,47 @@ extension InboxMachine {
             return output.result.append(status: .noSession)
         }
         log.purge(before: command.offset, wall: command.wall)
-        if log.first == log.open.end { seal(log, of: index, continuingAt: log.first, output) }
+        if log.first == log.open.end || version >= .definitions && log.first > log.open.first {
+            seal(log, of: index, continuingAt: log.open.end, output)
+        }
+        trim(log, of: index, output)
+        // Trimming deletes only whole segments.
+        if version >= .definitions, let oldest = log.sealed.first, oldest.first < log.first {
+            deleteMessages(oldest.first..<log.first, of: index, output)
+        }
+        output.result.append(status: .ok)
+    }
+
+    func eraseStream(_ command: EraseStreamCommand, _ output: MachineOutput) {
+        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard let (index, log) = findStream(command.partition) else {
+            return output.result.append(status: .noSession)
+        }
+        // The open segment is loaded from its messages, so those must stay whole.
+        if command.items.contains(where: { log.open.offsets.contains($0.offset) }) {
+            seal(log, of: index, continuingAt: log.open.end, output)
+        }
+        var changed: Set<Int> = []
+        var count: UInt64 = 0
+        for item in command.items {
+            guard let segment = log.erase(item.offset) else { continue }
+            changed.insert(segment)
+            count += 1
+            beginKey(index, .streamMessage, item.offset)
+            beginValue()
+            value.append(bigEndian: log.sealed[segment].lastTime)
+            item.topic.encodeRow(erasedAt: time, into: &value)
+            put(output)
+        }
+        for segment in changed.sorted() {
+            beginKey(index, .streamSegment, log.sealed[segment].first)
+            beginValue()
+            log.sealed[segment].encode(into: &value)
+            put(output)
+        }
         trim(log, of: index, output)
         output.result.append(status: .ok)
+        output.result.append(bigEndian: count)
     }
 
     func forgetStreamGeneration(of index: Int32, _ output: MachineOutput) {
@@ -161,11 +199,7 @@ extension InboxMachine {
         _ count: UInt64, of log: StreamLog, _ index: Int32, _ output: MachineOutput
     ) -> Int {
         guard let (offsets, finished) = log.takeTrimmed(atMost: count) else { return 0 }
-        beginKey(index, .streamMessage, 0)
-        for offset in offsets {
-            key.patch(bigEndian: offset, at: key.count - 8)
-            delete(output)
-        }
+        deleteMessages(offsets, of: index, output)
         guard let finished else { return offsets.count }
         beginKey(index, .streamSegment, finished.first)
         delete(output)
@@ -176,6 +210,15 @@ extension InboxMachine {
         }
         streams.recordDeleted(bytes: finished.bytes)
         return offsets.count + StreamLimits.slots
+    }
+
+    private func deleteMessages(_ offsets: Range<UInt64>, of index: Int32, _ output: MachineOutput)
+    {
+        beginKey(index, .streamMessage, 0)
+        for offset in offsets {
+            key.patch(bigEndian: offset, at: key.count - 8)
+            delete(output)
+        }
     }
 
     // MARK: Loading

@@ -129,6 +129,21 @@ final class StreamLog {
         trimmedWall = max(trimmedWall, min(wall, latest))
     }
 
+    /// Marks a readable message of a sealed segment as erased, and returns the segment's index.
+    func erase(_ offset: UInt64) -> Int? {
+        let index = sealed.indices.partitionPoint { sealed[$0].end > offset }
+        guard offset >= first, index < sealed.count, sealed[index].first <= offset,
+            sealed[index].erase(offset)
+        else { return nil }
+        return index
+    }
+
+    /// The offset after the newest erased message, or 0.
+    var erasedEnd: UInt64 { sealed.reduce(0) { max($0, $1.erasedEnd) } }
+
+    /// The oldest offset whose row is not deleted yet, if the deletion of segments is under way.
+    var deletingAt: UInt64? { trimmed.first.map { max(deletedTo, $0.first) } }
+
     /// The next messages to delete, and their segment if they are its last.
     func takeTrimmed(atMost count: UInt64) -> (offsets: Range<UInt64>, finished: StreamSegment?)? {
         guard let oldest = trimmed.first else { return nil }

@@ -55,7 +55,7 @@ package struct StreamRead: Hashable, Sendable {
 /// although more follows.
 ///
 /// ```
-///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8
+///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8 [ | erased at u64 ]
 /// ```
 package struct StreamPage: Sendable {
     package let bytes: [UInt8]
@@ -66,6 +66,8 @@ package struct StreamPage: Sendable {
     package private(set) var isLast = false
     /// Whether messages between the read's offset and the first item no longer exist.
     package private(set) var hasGap = false
+    /// The latest range time at which a message that belongs on this page was purged by its topic.
+    package private(set) var erasedAt: WallTime?
 
     package static func decode(_ bytes: [UInt8]) -> StreamPage? {
         InboxResult.decode(bytes) { fields in
@@ -77,6 +79,7 @@ package struct StreamPage: Sendable {
             page.next = fields.u64()
             page.isLast = fields.flag()
             page.hasGap = fields.flag()
+            if fields.remaining > 0 { page.erasedAt = fields.time() }
             return page
         }
     }
@@ -137,12 +140,18 @@ package struct PartitionState: Equatable, Sendable {
     package let bytes: UInt64
     /// The earliest wall time in the oldest segment, or 0.
     package let oldestWall: UInt64
+    /// The offset after the newest message that was purged by its topic, or 0.
+    package let erasedEnd: UInt64
+    /// The oldest trimmed message that is not deleted yet, or `UInt64.max`.
+    package let deletingAt: UInt64
 
     package static func decode(_ bytes: [UInt8]) -> PartitionState? {
         InboxResult.decode(bytes) {
             PartitionState(
                 generation: $0.u64(), hasIntents: $0.flag(), first: $0.u64(), end: $0.u64(),
-                messages: $0.u64(), bytes: $0.u64(), oldestWall: $0.u64())
+                messages: $0.u64(), bytes: $0.u64(), oldestWall: $0.u64(),
+                erasedEnd: $0.remaining > 0 ? $0.u64() : 0,
+                deletingAt: $0.remaining > 0 ? $0.u64() : .max)
         }
     }
 }

@@ -28,6 +28,7 @@ final class StreamScan {
     /// The wanted offsets of the open segment, if it is among `segments` and the query has a tag.
     private var openMatches: (first: UInt64, offsets: [UInt64])?
     private var hasGap = false
+    private var erasedAt: WallTime?
     /// Whether `span` ends before the partition does.
     private var isCutShort = false
     private var chosen: [UInt64] = []
@@ -172,6 +173,7 @@ final class StreamScan {
         writer.append(bigEndian: UInt64(0))
         writer.append(bigEndian: next)
         writer.append([isLast ? 1 : 0, hasGap ? 1 : 0])
+        if let erasedAt { writer.append(bigEndian: erasedAt.milliseconds) }
     }
 
     /// Returns whether the message is wanted.
@@ -182,6 +184,12 @@ final class StreamScan {
         _ = row.u8()
         let appendedAt = row.u64()
         let record = row.slice(row.remaining)
+        if let erased = ErasedTopic.decodeRow(record) {
+            if erased.topic.mayMatch(query.filter) {
+                erasedAt = max(erasedAt ?? .zero, erased.erasedAt)
+            }
+            return false
+        }
         guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)),
             query.times.contains(view.fields.wallTime.milliseconds),
             view.remainingExpiry(at: query.now) != 0

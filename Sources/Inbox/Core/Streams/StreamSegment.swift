@@ -11,6 +11,8 @@ struct StreamSegment {
     /// The earliest and the latest wall time of a publish. Wall times are in no order.
     var wallMin = UInt64.max
     var wallMax: UInt64 = 0
+    /// Bit n is set if message n has been erased. Its last word is not 0. The segment is sealed.
+    private var erased: [UInt64] = []
 
     init(first: UInt64) { self.first = first }
 
@@ -26,11 +28,37 @@ struct StreamSegment {
         wallMax = max(wallMax, wall)
     }
 
+    /// Returns false if the message was erased before.
+    mutating func erase(_ offset: UInt64) -> Bool {
+        let (word, bit) = Int(offset - first).quotientAndRemainder(dividingBy: UInt64.bitWidth)
+        while erased.count <= word { erased.append(0) }
+        guard erased[word] & 1 << bit == 0 else { return false }
+        erased[word] |= 1 << bit
+        return true
+    }
+
+    /// The messages from this offset on that have not been erased.
+    func messages(from offset: UInt64) -> UInt64 {
+        let start = max(first, offset)
+        let erasedCount = erased.enumerated().reduce(0) { count, word in
+            let passed = max(Int(start - first) - word.offset * UInt64.bitWidth, 0)
+            return count + (word.element >> passed).nonzeroBitCount
+        }
+        return end - start - UInt64(erasedCount)
+    }
+
+    /// The offset after the newest erased message, or 0.
+    var erasedEnd: UInt64 {
+        erased.last.map { first + UInt64(erased.count * UInt64.bitWidth - $0.leadingZeroBitCount) }
+            ?? 0
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: count)
         for field in [bytes, firstTime, lastTime, wallMin, wallMax] {
             writer.append(bigEndian: field)
         }
+        for word in erased { writer.append(bigEndian: word) }
     }
 
     init(first: UInt64, _ row: inout FieldReader) {
@@ -41,5 +69,6 @@ struct StreamSegment {
         lastTime = row.u64()
         wallMin = row.u64()
         wallMax = row.u64()
+        while row.isValid, row.remaining > 0 { erased.append(row.u64()) }
     }
 }

@@ -82,18 +82,12 @@ package struct StreamAdministration {
         }
     }
 
-    /// Trims each partition up to its first message of that time, or completely.
-    package func purge(_ record: StoredStream, before time: WallTime?) throws(QueueError) {
-        let partitions = StreamPartitions(record, channel)
-        guard
-            let cursor = StreamCursor(
-                record.layout, at: time.map { .since($0) } ?? .latest, ends: try partitions.ends())
-        else { return }
-        for (number, offset) in try partitions.seek(cursor, filter: []).offsets.enumerated() {
-            let wall = max(time?.milliseconds ?? .max, 1) - 1
-            try partitions[number].propose(
-                .purgeStream(
-                    PurgeStreamCommand(partitions[number].session, before: offset, wall: wall)))
-        }
+    /// See `StreamPurge.run`.
+    package func purge(
+        _ record: StoredStream, before time: WallTime?, filter: [UInt8]?,
+        from start: StreamPurge.Place
+    ) throws(QueueError) -> StreamPurge.Outcome {
+        try StreamPurge(StreamPartitions(record, channel), before: time, filter: filter).run(
+            from: start)
     }
 }

@@ -31,12 +31,14 @@ package struct StreamPartitions {
         return records.map { (0..<$0.partitions).map { _ in responses.removeFirst()?.bytes } }
     }
 
-    package func ends() throws(QueueError) -> [UInt64] {
+    package func ends() throws(QueueError) -> [UInt64] { try states().map(\.end) }
+
+    func states() throws(QueueError) -> [PartitionState] {
         try Self.responses(of: [record], channel)[0].map { response throws(QueueError) in
             guard let state = response.flatMap(PartitionState.decode) else {
                 throw QueueError(.refused(.busy))
             }
-            return state.end
+            return state
         }
     }
 

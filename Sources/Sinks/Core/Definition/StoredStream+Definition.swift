@@ -2,7 +2,11 @@ import Policy
 
 /// Reads the JSON form of a stream, by the same rules as that of a sink.
 extension StoredStream {
-    package init(_ name: String, in tenant: TenantName, number: UInt64, json: [UInt8])
+    /// `partitions` are those of the existing stream. They apply if the definition has none.
+    package init(
+        _ name: String, in tenant: TenantName, number: UInt64, json: [UInt8],
+        partitions existing: Int? = nil
+    )
         throws(DefinitionError)
     {
         let reader = try DefinitionReader(
@@ -11,16 +15,19 @@ extension StoredStream {
             name, in: tenant, number: number,
             topics: try reader.list("topics", example: "devices/#", TopicText.filter))
         keyLevel = try reader.value("key", Self.keyLevel) ?? nil
-        partitions = try reader.number("partitions", in: 1...Self.partitionsMax) ?? 1
+        let chosen = try reader.number("partitions", in: 1...Self.partitionsMax) ?? existing
         let keep = try reader.object("keep", ["age", "bytes"])
         age = try keep.duration("age", in: DefinitionReader.messageAges) ?? age
         let least = Self.partitionBytes.lowerBound
         let most = Self.partitionBytes.upperBound
-        bytes = try keep.size("bytes", in: least * partitions...most * Self.partitionsMax) ?? bytes
+        bytes =
+            try keep.size("bytes", in: least * (chosen ?? 1)...most * Self.partitionsMax) ?? bytes
+        let needed = (bytes - 1) / most + 1
+        partitions = chosen ?? needed
         guard bytes <= most * partitions else {
             throw keep.error(
                 "bytes", "exceeds \(Units.text(bytes: most)) for each partition",
-                "lower it, or create the stream with \((bytes - 1) / most + 1) partitions")
+                "lower it, or create the stream with \(needed) partitions")
         }
     }
 
