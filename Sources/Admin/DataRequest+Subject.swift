@@ -9,7 +9,7 @@ extension DataRequest {
         case .groupQueue(let list):
             "shared group '\(list.pattern.text)' of tenant '\(list.tenant)'"
         case .groups, .disconnectMatching, .disconnect, .expireSessions, .expireRetained,
-            .publishOnce, .publishState, .retained, .prepare:
+            .publishOnce, .publishState, .retained, .prepare, .inboxQuery:
             nil
         }
     }

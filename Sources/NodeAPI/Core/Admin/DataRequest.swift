@@ -33,12 +33,16 @@ package enum DataRequest: Equatable, Sendable {
     case retained(AdminList)
     /// The response is `bytes`, with the result of the attach. Never sent to another node.
     case prepare(SessionPreparation)
+    /// Sends an encoded `InboxQuery` to the range that has the key. The response is `bytes`. Never
+    /// sent to another node.
+    case inboxQuery(key: [UInt8], query: [UInt8])
 
     private enum Kind: UInt8 {
         case groups = 1, storedQueue, groupQueue, connectionQueue, disconnectMatching, disconnect
         case expireSessions, expireRetained, publishOnce, publishState
         case retained = 32
         case prepare = 40
+        case inboxQuery = 48
     }
 
     private var kind: Kind {
@@ -46,6 +50,7 @@ package enum DataRequest: Equatable, Sendable {
         case .groups: .groups
         case .retained: .retained
         case .prepare: .prepare
+        case .inboxQuery: .inboxQuery
         case .storedQueue: .storedQueue
         case .groupQueue: .groupQueue
         case .connectionQueue: .connectionQueue
@@ -64,6 +69,9 @@ package enum DataRequest: Equatable, Sendable {
         case .groups(let list), .storedQueue(let list), .groupQueue(let list), .retained(let list):
             list.encode(into: &writer)
         case .prepare(let session): session.encode(into: &writer)
+        case .inboxQuery(let key, let query):
+            writer.append(lengthPrefixed16: key)
+            writer.append(bytes32: query)
         case .connectionQueue(let list, let token):
             list.encode(into: &writer)
             writer.append(bigEndian: token)
@@ -94,6 +102,8 @@ package enum DataRequest: Equatable, Sendable {
         case .groups: self = .groups(try AdminList(bytes, &reader))
         case .retained: self = .retained(try AdminList(bytes, &reader))
         case .prepare: self = .prepare(try SessionPreparation(bytes, &reader))
+        case .inboxQuery:
+            self = .inboxQuery(key: try reader.bytes16(bytes), query: try reader.bytes32(bytes))
         case .storedQueue: self = .storedQueue(try AdminList(bytes, &reader))
         case .groupQueue: self = .groupQueue(try AdminList(bytes, &reader))
         case .connectionQueue:

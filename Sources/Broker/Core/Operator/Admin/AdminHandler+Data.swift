@@ -15,7 +15,7 @@ enum DataStep {
     case retained(RetainPosition, isWildcard: Bool)
     case publishOnce
     case publishState
-    /// The command or query of a `ConnectorRequest` or a `SessionPreparation`.
+    /// The command or query of a `ConnectorRequest`, a `SessionPreparation` or an `inboxQuery`.
     case connector
 }
 
@@ -25,6 +25,11 @@ extension AdminHandler {
         switch request {
         case .groups(let list): listGroups(list, ticket)
         case .prepare(let session): prepare(session, ticket)
+        case .inboxQuery(let key, let query):
+            let task = AdminTask(ticket: ticket, step: .data(.connector))
+            if !worker.sendQuery(.inbox, key, .admin(task), query) {
+                respond(ticket, .refused(.busy))
+            }
         case .storedQueue(let list): peekStored(list, isGroup: false, ticket)
         case .groupQueue(let list): peekStored(list, isGroup: true, ticket)
         case .connectionQueue(let list, let token): peekConnection(list, token: token, ticket)
