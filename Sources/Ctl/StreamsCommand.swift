@@ -77,7 +77,7 @@ struct StreamsCommand: ParsableCommand {
     /// `apus ctl streams show`.
     struct Show: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the definition and each partition.")
+            abstract: "Show the definition, each partition, and the readers.")
 
         @OptionGroup var target: Target
         @OptionGroup var options: CtlOptions
@@ -90,8 +90,28 @@ struct StreamsCommand: ParsableCommand {
                 "OLDEST": "oldestAt",
             ]
             let table = CtlReport.table(try status.items("partitions"), columns)
+            let details = status.details(without: ["partitions", "readers", "readersComplete"])
+            let isPartial = status["readersComplete"] == .flag(false)
             return CtlReport(
-                json: status, text: status.details(without: ["partitions"]) + "\n\n" + table)
+                json: status, text: details + "\n\n" + table + Self.readers(of: status),
+                notes: isPartial ? ["Some readers may be missing from this list."] : [])
+        }
+
+        /// A node of an earlier release lists none.
+        private static func readers(of status: JSONValue) -> String {
+            guard let readers = try? status.items("readers"), !readers.isEmpty else { return "" }
+            let columns: CtlReport.Columns = [
+                "READER": "name", "KIND": "kind", "CONNECTED": "connected",
+                "BACKLOG": "shownBacklog",
+                "LAG": "shownLag", "OLDEST": "oldestAt", "GAP": "gap", "FILTER": "filter",
+            ]
+            let rows = readers.map {
+                $0.adding([
+                    "shownBacklog": $0["backlog"] ?? .text("unknown"),
+                    "shownLag": $0["lag"] ?? .text("unknown"),
+                ])
+            }
+            return "\n\n" + CtlReport.table(rows, columns)
         }
     }
 

@@ -1,6 +1,7 @@
 import Base
 import MQTT
 import NodeAPI
+import Policy
 
 /// Endpoints that subscribe and unsubscribe on behalf of a session.
 enum SubscriptionEndpoint {
@@ -47,6 +48,12 @@ enum SubscriptionEndpoint {
         guard filter.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let session = try await SessionEndpoint.find(name, request.client)
         if session.isStored {
+            if let owner = session.owner, ParsedTopic(replay: filter) != nil {
+                let connection = AdminConnectionName(session: name, token: owner.token)
+                let response = await request.client.ask(
+                    .unsubscribeConnection(connection, filter: filter), .address(owner.address))
+                if response == .done { return .nothing }
+            }
             _ = try await request.client.queryOrThrow(.unsubscribe(name, filter: filter))
         } else if let owner = session.owner {
             _ = try await request.client.queryOrThrow(

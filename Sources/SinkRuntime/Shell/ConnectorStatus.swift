@@ -62,6 +62,11 @@ package struct ConnectorStatus: Sendable {
             let subject = queue.summary == nil ? "the range of the queue" : "the owner"
             report.lastError = "\(subject) does not respond; see `apus ctl cluster status`"
         }
+        if queue.isStreamUnavailable {
+            report.state = .unknown
+            report.lastError =
+                "a partition of the stream does not respond; see `apus ctl streams show`"
+        }
         if record.isDeleted { report.state = .deleting }
         return report
     }

@@ -79,7 +79,9 @@ final class ConnectorSupervisor {
         let candidates = (serving.isEmpty ? live : serving).map(\.node)
         let isOwned = partitions.map { $0.run != nil }
         let names = record.queues + (isOwned[0] ? [record.deadLetterQueue] : [])
-        let queues = QueueState.read(names, channel) { $0 < isOwned.count && isOwned[$0] }
+        let queues = QueueState.read(
+            names, channel, measured: isOwned.indices.filter { isOwned[$0] }
+        ) { $0 < isOwned.count && isOwned[$0] }
         var pause = SinkLimits.reviewInterval
         for (partition, queue) in zip(partitions, queues) {
             do { try partition.review(assignment, queue.summary, candidates) } catch {

@@ -28,6 +28,8 @@ final class PartitionOwnership {
     /// When this node last could not connect as the owner.
     private var cutOffAt: Instant?
     private var reportRequest: UInt32?
+    /// The last definition that has read a stream on this node.
+    private var streamReader: SinkDefinition?
 
     init(
         _ record: StoredConnector, number: Int, _ channel: NodeChannel,
@@ -134,7 +136,11 @@ final class PartitionOwnership {
     private func apply(_ assignment: ConnectorAssignment, to run: PartitionRun) throws(QueueError) {
         let (record, definition) = (assignment.record, assignment.definition)
         run.order { $0.pairedSinks = assignment.pairedSinks }
-        guard monitor.report.revision != assignment.revision else { return }
+        guard monitor.report.revision != assignment.revision else {
+            // Its stream may have been deleted.
+            if definition.sink?.source != nil { try settlePosition(of: run) }
+            return
+        }
         let current = try queue.channel.currentConfiguration().connector(record.role, record.name)
         guard current?.revision == assignment.revision else { throw .lost }
         run.order { $0.isPaused = record.isPaused }
@@ -143,6 +149,7 @@ final class PartitionOwnership {
         guard queue.channel.complete(reconciler, until: deadline)?.isSuperseded == false else {
             throw .lost
         }
+        try settlePosition(of: run)
         do {
             // `start: latest` begins before the change is confirmed.
             if let sink = definition.sink, sink.source != nil {
@@ -152,5 +159,11 @@ final class PartitionOwnership {
             guard error.kind == .definitionInvalid else { throw error }
         }
         monitor.setRevision(assignment.revision)
+    }
+
+    private func settlePosition(of run: PartitionRun) throws(QueueError) {
+        guard queue.channel.configuration.snapshot.revision(of: .stream) > 0 else { return }
+        try AbandonedPosition(run, queue)?.settle(earlier: streamReader)
+        streamReader = run.definition.sink?.source == nil ? nil : run.definition.sink
     }
 }

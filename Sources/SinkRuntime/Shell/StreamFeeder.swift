@@ -17,6 +17,8 @@ final class StreamFeeder {
         let partitions: StreamPartitions
         var reader: StreamReader
         var stored: StreamCursor
+        /// When `StreamReader.excuseTrimming` ends.
+        let excusedUntil: Instant
     }
 
     private static let subscription = StoredSubscription(filter: Array("$stream".utf8), options: 1)
@@ -28,6 +30,7 @@ final class StreamFeeder {
 
     private let run: PartitionRun
     private let sink: SinkDefinition
+    private let position: SinkPosition
     private let filters: [[UInt8]]
     private var state: State?
     private var due = Instant.zero
@@ -38,14 +41,28 @@ final class StreamFeeder {
     init(_ run: PartitionRun, _ sink: SinkDefinition) {
         self.run = run
         self.sink = sink
-        filters = sink.source?.isFiltered == true ? sink.topics.map { Array($0.utf8) } : []
+        position = SinkPosition(sink, partition: run.partition)
+        filters = position.filters
     }
 
     /// Where a sink begins that has not read its stream yet.
     static func cursor(
         for sink: SinkDefinition, in configuration: StoredConfiguration, _ channel: NodeChannel
     )
-        throws(QueueError) -> (StoredStream, StreamCursor)
+        throws(QueueError) -> (StreamBounds, StreamCursor)
+    {
+        let record = try stream(of: sink, in: configuration)
+        if let start = StreamStart(sink.source?.start ?? "", in: record, now: channel.wallTime) {
+            let bounds = try StreamPartitions(record, channel).bounds(
+                at: start, resolvesOldest: true)
+            if let cursor = bounds.cursor { return (bounds, cursor) }
+        }
+        throw QueueError(
+            .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
+    }
+
+    private static func stream(of sink: SinkDefinition, in configuration: StoredConfiguration)
+        throws(QueueError) -> StoredStream
     {
         let name = sink.source?.stream ?? ""
         guard let record = configuration.stream(name, in: sink.tenant)?.record, !record.isDeleted
@@ -54,26 +71,34 @@ final class StreamFeeder {
                 .definitionInvalid,
                 "from.stream: tenant '\(sink.tenant)' has no stream '\(name)'; create it first")
         }
-        guard let start = StreamStart(sink.source?.start ?? "", in: record, now: channel.wallTime),
-            let cursor = StreamCursor(
-                record.layout, at: start, ends: try StreamPartitions(record, channel).ends())
-        else {
-            throw QueueError(
-                .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
-        }
-        return (record, cursor)
+        return record
     }
 
-    /// Stores the first cursor of a queue, and returns its current one.
+    static func storedCursor(of queue: ManagedQueue) throws(QueueError) -> StreamCursor? {
+        StoredReplay.decodeList(try queue.query(.replays(queue.session)))?.first?.cursor
+    }
+
+    /// Stores the first cursor of a queue, and returns its current one. After a deletion of its
+    /// stream, a sink reads all of the next one.
     static func open(_ sink: SinkDefinition, _ queue: ManagedQueue, _ epoch: OwnerEpoch)
         throws(QueueError) -> (StoredStream, StreamCursor)
     {
-        let (record, cursor) = try cursor(
-            for: sink, in: queue.channel.currentConfiguration(), queue.channel)
-        return (record, try propose(.open, cursor, queue, epoch))
+        let configuration = try queue.channel.currentConfiguration()
+        let record = try stream(of: sink, in: configuration)
+        guard let stored = try storedCursor(of: queue) else {
+            let first = try cursor(for: sink, in: configuration, queue.channel).1
+            return (record, try propose(.open, first, queue, epoch))
+        }
+        if stored.layout == record.layout { return (record, stored) }
+        guard stored.layout.number == AbandonedPosition.nextStreamNumber else {
+            throw QueueError(.unavailable, "its position in an earlier stream is being closed")
+        }
+        let first = try StreamPartitions(record, queue.channel)
+            .bounds(at: .earliest, resolvesOldest: true).cursor
+        return (record, try propose(.open, first ?? stored, queue, epoch))
     }
 
-    private static func propose(
+    static func propose(
         _ action: FeedCommand.Action, _ cursor: StreamCursor, _ queue: ManagedQueue,
         _ epoch: OwnerEpoch
     )
@@ -118,16 +143,22 @@ final class StreamFeeder {
 
     private func begin() throws(QueueError) -> State {
         let (record, cursor) = try Self.open(sink, run.queue, run.epoch)
-        let reader = StreamReader(
-            cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : []
-        ) {
-            $0 % sink.partitions == run.partition
+        var reader = StreamReader(
+            cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : [],
+            isOwn: position.reads)
+        let configuration = run.channel.configuration.snapshot
+        if let (bounds, first) = try? Self.cursor(for: sink, in: configuration, run.channel),
+            first == cursor
+        {
+            reader.excuseTrimming(before: bounds.oldestStarts)
         }
         return State(
-            partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor)
+            partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor,
+            excusedUntil: EventLoop.clock + StreamReader.excuseTime)
     }
 
     private func feed(_ state: inout State, bytesMax: Int) throws(QueueError) {
+        if EventLoop.clock > state.excusedUntil { state.reader.excuseTrimming(before: []) }
         guard var read = state.reader.nextRead(now: run.channel.messageTime) else {
             for partition in state.reader.partitions { state.reader.resume(partition) }
             due = EventLoop.clock + Self.pollInterval
@@ -152,26 +183,33 @@ final class StreamFeeder {
             messages.append(.init(record: Array(item.record), terms: terms, receivers: [receiver]))
             return .taken
         }
-        if isNewGap { countGap(from: read.offset, to: page.items.first?.offset ?? page.next) }
+        if isNewGap {
+            let end = page.items.first?.offset ?? page.next
+            countGap(from: read.offset, to: end, in: state.partitions.record)
+        }
+        // A sink has no message that could tell a gap, so it only counts it.
+        state.reader.forgetGaps()
         guard state.reader.cursor != state.stored else { return }
         let insert = InboxCommand.insert(
             InsertCommand(tenant: sink.tenant.bytes, messages: messages))
         state.stored = try Self.propose(
             .advance(from: state.stored, insert: insert.encoded), state.reader.cursor, run.queue,
             run.epoch)
+        guard state.stored.layout == state.reader.cursor.layout else { throw .lost }
         if state.stored != state.reader.cursor { state.reader.rewind(to: state.stored) }
     }
 
     /// A gap counts as one message if it is not known how many were for this sink.
-    private func countGap(from start: UInt64, to end: UInt64) {
+    private func countGap(from start: UInt64, to end: UInt64, in stream: StoredStream) {
         let isKnown =
-            filters.isEmpty && start > 0 && start < end
+            TopicCoverage.covers(filters, all: stream.topics.map { Array($0.utf8) }) && start > 0
+            && start < end
             && StreamOffset.recoveries(before: start) == StreamOffset.recoveries(before: end)
         var counts = SinkCounts()
         counts.expired = isKnown ? Int(end - start) : 1
         run.monitor.add(counts)
         run.queue.countDropped(
             counts.expired, .expired,
-            "STREAM_GAP: the stream has trimmed messages before the sink read them")
+            ConnectorRequest.gapCause + "the stream has trimmed messages before the sink read them")
     }
 }

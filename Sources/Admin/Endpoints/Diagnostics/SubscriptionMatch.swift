@@ -1,6 +1,7 @@
 import Base
 import MQTT
 import NodeAPI
+import Policy
 
 /// Compares a session's subscriptions with a topic, for `why`.
 struct SubscriptionMatch {
@@ -58,12 +59,21 @@ struct SubscriptionMatch {
             subscriptions.count == 1
             ? "Its only subscription, \(filter), does not match"
             : "None of its \(subscriptions.count) subscriptions matches. The nearest is \(filter)"
-        return "\(start): \(difference(Self.split(Self.plain(nearest))))."
+        let levels = Self.split(Self.compared(nearest))
+        if ParsedTopic(replay: nearest) != nil, filledIn(levels) == topic {
+            return "\(start): it replays a stream that does not keep the topic."
+        }
+        return "\(start): \(difference(levels))."
+    }
+
+    /// The part of a filter that describes the original topics.
+    private static func compared(_ whole: [UInt8]) -> [UInt8] {
+        ParsedTopic(replay: whole)?.inner ?? plain(whole)
     }
 
     private var nearest: [UInt8]? {
         let ranked = subscriptions.map { subscription in
-            let filled = filledIn(Self.split(Self.plain(subscription.filter)))
+            let filled = filledIn(Self.split(Self.compared(subscription.filter)))
             let (text, wanted) = (Self.joined(filled), Self.joined(topic))
             let common =
                 zip(text, wanted).prefix { $0 == $1 }.count

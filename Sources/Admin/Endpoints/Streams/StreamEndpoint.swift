@@ -11,6 +11,8 @@ enum StreamEndpoint {
         let before: JSONValue
     }
 
+    /// A stream shows this many readers, with the largest lag first.
+    private static let readersMax = 100
     private static let one = "/api/v1/streams/{name}"
     static let routes = [
         Route("GET", "/api/v1/streams", role: .viewer, scope: .tenant, list),
@@ -56,8 +58,18 @@ enum StreamEndpoint {
     private static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let stored = try find(request)
-        return .versioned(
-            json(try await run(request) { $0.status(of: [stored])[0] }), stored.revision)
+        let (status, readers) = try await run(request) {
+            (
+                $0.status(of: [stored])[0],
+                $0.readers(in: stored.record.tenant, of: stored.record.name)
+            )
+        }
+        let shown = readers.items.prefix(readersMax).map { json(reader: $0) }
+        let body = json(status).adding([
+            "readers": .list(shown), "readerCount": .integer(readers.items.count),
+            "readersComplete": .flag(readers.isComplete),
+        ])
+        return .versioned(body, stored.revision)
     }
 
     private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -84,7 +96,10 @@ enum StreamEndpoint {
         try request.allowQuery("tenant")
         let record = try find(request).record
         let condition = try request.condition()
-        try await run(request) { try $0.delete(record, if: condition) }
+        try await run(request) {
+            try $0.keepPrefixes(of: record.tenant)
+            try $0.delete(record, if: condition)
+        }
         return .nothing
     }
 
@@ -101,6 +116,16 @@ enum StreamEndpoint {
 
     static let momentForms =
         "an age such as 15m, a date such as 2026-12-27T09:30:00Z, or milliseconds since 1970"
+
+    private static func json(reader: StreamReaderStatus) -> JSONValue {
+        .fields([
+            "kind": .text(reader.kind.rawValue), "name": .text(reader.name),
+            "filter": .text(reader.filter), "connected": .flag(reader.isConnected),
+            "backlog": reader.backlog.map { .number($0) }, "lag": reader.lag.map { .number($0) },
+            "oldestAt": reader.oldestAt.map { .number($0.milliseconds) },
+            "gap": .flag(reader.hasGap),
+        ])
+    }
 
     private static func json(_ status: StreamStatus) -> JSONValue {
         let record = status.record

@@ -57,8 +57,12 @@ enum SubscriptionTransfer {
                 .storedSessions(list))
         else { throw Problem(.unavailable) }
         var items: [Item] = []
+        // A replay has a position, and only a client can start one.
+        let hasReplays =
+            request.configurationStore.snapshot.count(of: .stream, in: .only(list.tenant)) > 0
         for session in page.sessions where session.expirySeconds > 0 {
-            items += try await subscriptions(of: session, list.tenant, request.client).map {
+            let all = try await subscriptions(of: session, list.tenant, request.client)
+            items += all.filter { !hasReplays || ParsedTopic(replay: $0.filter) == nil }.map {
                 Item(
                     clientID: session.clientID.text, user: session.user.text,
                     sessionExpiryInterval: Int(session.expirySeconds),

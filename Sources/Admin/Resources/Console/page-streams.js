@@ -64,7 +64,7 @@ function overview(stream) {
     button("Delete", () => askToDelete(stream), { role: "admin" }));
   /** @type {Column<Stream["partitions"][0]>[]} */
   const columns = [numberColumn("Partition", (one) => one.partition), ...sizeColumns];
-  return grid("halves",
+  return stack(grid("halves",
     card({ title: mono(name), actions }, facts({
       State: stateBadge(stream),
       Topics: mono(definition.topics.join(" ")),
@@ -73,7 +73,31 @@ function overview(stream) {
       Oldest: moment(stream.oldestAt),
       "Replay with": mono(`$replay/${name}/since=1h/+/${definition.topics[0]}`),
     })),
-    card({ title: "Partitions" }, table(columns, stream.partitions, "No partition responds.")));
+    card({ title: "Partitions" }, table(columns, stream.partitions, "No partition responds."))),
+  readersCard(stream));
+}
+
+/** @param {number | undefined} number */
+const countOrUnknown = (number) => number === undefined ? "unknown" : count(number);
+
+/** @param {Stream} stream */
+function readersCard({ tenant, readers = [], readersComplete }) {
+  /** @type {Column<StreamReader>[]} */
+  const columns = [
+    ["Reader", ({ kind, name }) => kind === "sink"
+      ? link("sink", { tenant, role: "sink", name }, mono(name))
+      : link("client", { tenant, client: name }, mono(name))],
+    textColumn("Filter", (one) => one.filter),
+    ["State", ({ gap, connected }) => gap
+      ? badge("warn", "gap")
+      : badge(connected ? "good" : "warn", connected ? "connected" : "offline")],
+    wordColumn("Backlog", (one) => countOrUnknown(one.backlog)),
+    wordColumn("Lag", (one) => countOrUnknown(one.lag)),
+    timeColumn("Oldest unread", (one) => one.oldestAt),
+  ];
+  const isPartial = readersComplete === false;
+  return card({ title: isPartial ? "Readers (some may be missing)" : "Readers" },
+    table(columns, readers, isPartial ? "No reader was found." : "Nobody reads this stream."));
 }
 
 /**

@@ -47,11 +47,16 @@ package enum InboxQuery: Equatable, Sendable {
     case login(SessionName)
     /// Like `records`, for some bytes of one message. From `ClusterVersion.definitions` on.
     case slice(SessionName, sequence: UInt64, offset: UInt32, count: UInt32)
+    /// Returns a `StreamReaderPage`. From `ClusterVersion.definitions` on.
+    case streamReaders(ListQuery)
+    /// Returns a partition's next offset, also after its deletion. From the same version on.
+    case streamEnd(SessionName)
 
     enum Kind: UInt8 {
         case claim = 1, search, show, subscriptions, owner, progress, outboxOutcome
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
+        case streamReaders = 41, streamEnd
     }
 
     private var kind: Kind {
@@ -78,6 +83,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .login: .login
         case .slice: .slice
         case .replays: .replays
+        case .streamReaders: .streamReaders
+        case .streamEnd: .streamEnd
         }
     }
 
@@ -91,7 +98,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .search(let list, let criteria):
             list.encode(into: &writer)
             criteria.encode(into: &writer)
-        case .groups(let list): list.encode(into: &writer)
+        case .groups(let list), .streamReaders(let list): list.encode(into: &writer)
         case .peek(let session, let first, let limit), .records(let session, let first, let limit):
             session.encode(into: &writer)
             writer.append(bigEndian: first)
@@ -110,7 +117,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .pendingSources: break
         case .resubscribe(let command): command.encode(into: &writer)
         case .show(let session), .owner(let session), .streamState(let session),
-            .replays(let session), .declaration(let session), .login(let session):
+            .replays(let session), .declaration(let session), .login(let session),
+            .streamEnd(let session):
             session.encode(into: &writer)
         case .subscriptions(let session, let skip):
             session.encode(into: &writer)
@@ -151,6 +159,8 @@ package enum InboxQuery: Equatable, Sendable {
                 .slice(
                     SessionName(&fields), sequence: fields.u64(), offset: fields.u32(),
                     count: fields.u32())
+            case .streamReaders: .streamReaders(ListQuery(&fields))
+            case .streamEnd: .streamEnd(SessionName(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(

@@ -18,7 +18,8 @@ extension InboxMachine {
         summary.expirySeconds = session.pointee.expirySeconds
         summary.expiresAt = WallTime(milliseconds: session.pointee.expiryDeadline ?? 0)
         summary.offlineSince = WallTime(milliseconds: session.pointee.offlineSince ?? 0)
-        summary.subscriptionCount = session.pointee.subscriptionCount
+        summary.subscriptionCount =
+            session.pointee.subscriptionCount + UInt32(replaySubscriptions(index).count)
         summary.limits = session.pointee.limits
         (summary.queuedMessages, summary.queuedBytes) = backlog(index)
         summary.pubrelsOwed = session.pointee.queue?.releasedCount ?? 0
@@ -48,7 +49,10 @@ extension InboxMachine {
             writer.append(status: index < 0 ? .noSession : .ok)
             guard index >= 0 else { return }
             // A filter can have 65,535 bytes. This page size fits two filters of that length.
-            subscriptionPage(index, skip: skip, bytesMax: 160 << 10).encode(into: &writer)
+            let bytesMax = 160 << 10
+            var page = subscriptionPage(index, skip: skip, bytesMax: bytesMax)
+            addReplays(of: index, to: &page, skip: skip, bytesMax: bytesMax)
+            page.encode(into: &writer)
         }
     }
 }

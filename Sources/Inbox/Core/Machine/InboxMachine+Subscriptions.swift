@@ -94,8 +94,9 @@ extension InboxMachine {
                 result.items.append(.init(outcome: .busy, intent: 0))
                 continue
             }
+            let wasReplay = position.version >= .definitions && removeReplay(filter, index, output)
             guard let old = session.pointee.bytes.subscription(filter) else {
-                result.items.append(.init(outcome: .absent, intent: 0))
+                result.items.append(.init(outcome: wasReplay ? .changed : .absent, intent: 0))
                 continue
             }
             deleteSubscription(index, filter, output)

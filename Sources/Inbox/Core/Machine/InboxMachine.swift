@@ -215,6 +215,8 @@ package final class InboxMachine: RangeMachine {
             case .declaration(let group): declaration(of: group, ticket, output)
             case .delayed(let query): listDelayed(query, ticket, output)
             case .replays(let session): replays(of: session, ticket, output)
+            case .streamReaders(let list): streamReaders(list, ticket, output)
+            case .streamEnd(let partition): streamEnd(partition, ticket, output)
             case .login(let session): showLogin(session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):

@@ -56,7 +56,7 @@ extension InboxMachine {
             isSelected = selector.selects($0.filter)
             return !isSelected
         }
-        return isSelected
+        return isSelected || replaySubscriptions(index).contains { selector.selects($0.filter) }
     }
 
     private func match(_ index: Int32, _ criteria: SessionCriteria) -> SearchResponse.Match {
@@ -65,6 +65,9 @@ extension InboxMachine {
             sessions[index].pointee.bytes.forEachSubscription {
                 if selector.selects($0.filter) { selected.append($0) }
                 return selected.count < InboxLimits.listPageMax
+            }
+            if selected.count < InboxLimits.listPageMax {
+                selected += replaySubscriptions(index).filter { selector.selects($0.filter) }
             }
         }
         return SearchResponse.Match(summary: summary(index), subscriptions: selected)
@@ -104,7 +107,7 @@ extension InboxMachine {
     ///
     /// `isWanted` adds its own work to the cost of the scan, and `take` returns the bytes that it
     /// has added to the page beyond the record's names.
-    private func page(
+    func page(
         _ list: ListQuery, isWanted: (Int32, _ cost: inout Int) -> Bool, take: (Int32) -> Int
     ) -> [UInt8] {
         let rangeEnd = endBucket.map(InboxKeys.bucketStart) ?? []

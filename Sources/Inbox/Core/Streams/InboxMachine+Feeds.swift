@@ -60,6 +60,15 @@ extension InboxMachine {
         put(output)
     }
 
+    /// Returns whether the client had a replay with this filter.
+    func removeReplay(_ filter: [UInt8], _ index: Int32, _ output: MachineOutput) -> Bool {
+        guard replaySubscriptions(index).contains(where: { $0.filter == filter }) else {
+            return false
+        }
+        setReplay(nil, of: index, filter, output)
+        return true
+    }
+
     func removeReplays(_ index: Int32, _ output: MachineOutput) {
         for replay in sessions[index].pointee.extras?.replays ?? [] {
             setReplay(nil, of: index, replay.subscription.filter, output)

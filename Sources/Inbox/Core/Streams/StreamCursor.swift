@@ -14,32 +14,40 @@ package struct StreamCursor: Equatable, Sendable {
     package internal(set) var offsets: [UInt64]
     /// Bit n is set if the next message of partition n follows a gap.
     package internal(set) var gaps: UInt64 = 0
-    /// Bit n is set while the reader looks for the oldest message of partition n. What is trimmed
-    /// until then is no gap.
-    var atOldest: UInt64 = 0
+    /// Only release 0.6.0 gives this a meaning. It is kept as it was stored, because all replicas
+    /// must compare and write cursors alike.
+    private var atOldest: UInt64 = 0
     package internal(set) var search: Search?
 
-    /// Returns nil if the start names a position that the stream has never had. `ends` has the next
-    /// offset of each partition.
-    package init?(_ layout: StreamLayout, at start: StreamStart, ends: [UInt64]) {
+    init(_ layout: StreamLayout, offsets: [UInt64]) {
         self.layout = layout
-        offsets = ends
-        switch start {
-        case .earliest: offsets = ends.map { _ in 0 }
-        case .afterDeleted:
-            offsets = ends.map { _ in 0 }
-            gaps = .max
-        case .latest: break
-        case .since(let time): search = .since(time)
-        case .last(let count): search = .last(count)
-        case .after(let named):
-            guard named.allSatisfy({ ends.indices.contains($0) && $1 < ends[$0] }) else {
-                return nil
-            }
-            offsets = ends.indices.map { named[$0].map { $0 + 1 } ?? 0 }
-        }
-        for partition in offsets.indices where offsets[partition] == 0 {
-            atOldest |= 1 << partition
+        self.offsets = offsets
+    }
+
+    /// See `StreamBounds.cursor`. `ends` has the next offset of each partition.
+    package init?(_ layout: StreamLayout, at start: StreamStart, ends: [UInt64]) {
+        guard let cursor = StreamBounds(layout, at: start, ends: ends).cursor else { return nil }
+        self = cursor
+    }
+
+    /// Before the first message that a stream has ever had. With `followsGap`, the reader is told
+    /// that it has lost the rest of an earlier stream.
+    package init(beginningOf layout: StreamLayout, followsGap: Bool) {
+        self.init(layout, offsets: Array(repeating: 1, count: layout.partitions))
+        gaps = followsGap ? .max : 0
+    }
+
+    /// Whether it is behind a cursor of the same stream in any of these partitions.
+    package func isBehind(_ other: StreamCursor, in partitions: [Int]) -> Bool {
+        partitions.contains { offsets[$0] < other.offsets[$0] }
+    }
+
+    /// Moves on in the partitions in which another cursor of the same stream is further.
+    package mutating func catchUp(with other: StreamCursor) {
+        guard other.layout == layout, other.search == nil else { return }
+        for partition in offsets.indices where other.offsets[partition] > offsets[partition] {
+            offsets[partition] = other.offsets[partition]
+            gaps |= other.gaps & 1 << partition
         }
     }
 

@@ -10,7 +10,8 @@ import MQTT
 /// ```
 /// Offsets begin at 1 and are consecutive, except that a recovery leaves a hole. Memory holds the
 /// summary of each segment and the tags of the last two, and nothing for a key. Owned by the
-/// partition's record. All but the tails is replicated, and `InboxMachine+Streams` writes its rows.
+/// partition's record. All but the tails and `TrimmedKeys` is replicated, and
+/// `InboxMachine+Streams` writes its rows.
 final class StreamLog {
     let keyLevel: Int?
     /// Of the last `DefineStreamCommand`.
@@ -33,6 +34,7 @@ final class StreamLog {
     /// What the tenant's account has of `bytes`.
     var chargedBytes = 0
     var tails = StreamTails()
+    private var trimmedKeys = TrimmedKeys()
 
     init(partition id: UnsafeRawBufferPointer) { keyLevel = StreamLayout.keyLevel(ofPartition: id) }
 
@@ -100,6 +102,7 @@ final class StreamLog {
 
     /// Begins a new open segment.
     func seal(continuingAt offset: UInt64) {
+        if open.count > 0 { trimmedKeys.add(openTags, at: open.offsets) }
         if open.count > 0 { sealed.append(open) } else if first == open.first { first = offset }
         tails.sealedTags = offset == open.end ? openTags : []
         open = StreamSegment(first: offset)
@@ -120,6 +123,14 @@ final class StreamLog {
             first = max(first, sealed.first?.first ?? open.first)
             trimmedWall = max(trimmedWall, oldest.wallMax)
         }
+        trimmedKeys.trim(before: first)
+    }
+
+    /// Whether it is certain that no message with this tag was trimmed from this offset on.
+    func hasKeptAll(of tag: UInt32, from offset: UInt64) -> Bool {
+        offset < first && first <= open.first
+            && StreamOffset.recoveries(before: offset) == StreamOffset.recoveries(before: first)
+            && !trimmedKeys.mayHave(tag, in: offset..<first)
     }
 
     func purge(before offset: UInt64, wall: UInt64) {

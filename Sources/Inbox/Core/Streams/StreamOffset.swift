@@ -12,6 +12,9 @@ package enum StreamOffset {
     /// The lowest offset after this many recoveries.
     static func first(afterRecoveries count: UInt64) -> UInt64 { count << numberBits }
 
+    /// The consecutive part of an offset.
+    static func number(of offset: UInt64) -> UInt64 { offset & (1 << numberBits - 1) }
+
     /// The difference of two offsets counts messages only if this is equal for both.
     package static func recoveries(before offset: UInt64) -> UInt64 { offset >> numberBits }
 }

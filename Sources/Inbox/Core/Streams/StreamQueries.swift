@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// A query for one page of a partition's messages. Its response is a `StreamPage`.
 package struct StreamRead: Hashable, Sendable {
@@ -80,6 +81,39 @@ package struct StreamPage: Sendable {
             return page
         }
     }
+
+    package func wallTime(of record: Range<Int>) -> WallTime? {
+        bytes[record].withUnsafeBytes {
+            (try? MessageRecordView.decode(RawSpan(_unsafeBytes: $0)))?.fields.wallTime
+        }
+    }
+
+    package func topic(of record: Range<Int>) -> [UInt8] {
+        bytes[record].withUnsafeBytes { record -> [UInt8] in
+            guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
+                return []
+            }
+            return Array(record[view.topic.range])
+        }
+    }
+
+    /// Whether a message matches one of the filters. All match an empty list.
+    package func has(_ record: Range<Int>, _ filters: [[UInt8]]) -> Bool {
+        filters.isEmpty
+            || topic(of: record).withUnsafeBytes { topic in
+                filters.contains { filter in
+                    filter.withUnsafeBytes { TopicMatch.matches(filter: $0, topic: topic) }
+                }
+            }
+    }
+
+    /// The page as it is for a reader that wants only these items, and then waits for more.
+    package func selecting(_ indices: [Int]) -> StreamPage {
+        var page = self
+        page.items = indices.map { items[$0] }
+        page.isLast = true
+        return page
+    }
 }
 
 /// A query that waits until a partition has a message at `offset`. Its response is `StreamUpdate`.
@@ -137,6 +171,11 @@ package struct PartitionState: Equatable, Sendable {
     package let bytes: UInt64
     /// The earliest wall time in the oldest segment, or 0.
     package let oldestWall: UInt64
+
+    /// Decodes the response to `InboxQuery.streamEnd`.
+    package static func decodeEnd(_ bytes: [UInt8]) -> UInt64? {
+        InboxResult.decode(bytes) { $0.u64() }
+    }
 
     package static func decode(_ bytes: [UInt8]) -> PartitionState? {
         InboxResult.decode(bytes) {

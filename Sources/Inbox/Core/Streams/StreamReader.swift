@@ -26,17 +26,30 @@ package struct StreamReader {
         /// Valid during the call.
         package let record: UnsafeRawBufferPointer
         package let view: MessageRecordView
+        /// The wall time of the message, or 0 for the notice of a gap.
+        fileprivate let milliseconds: UInt64
+        /// Set if the reader has other partitions too.
+        fileprivate let cursor: StreamCursor?
 
-        /// Writes `PARTITION-OFFSET-MILLISECONDS[-gap]`, which `StreamStart` takes after `after=`.
-        package func writePosition(into writer: inout ByteWriter) {
+        /// Writes one of `StreamPositions`. Before `ClusterVersion.definitions`, other nodes may
+        /// not understand it `withOthers`.
+        package func writePosition(withOthers: Bool, into writer: inout ByteWriter) {
             writer.append(decimal: UInt64(partition))
             writer.append(UInt8(ascii: "-"))
             writer.append(decimal: offset)
             writer.append(UInt8(ascii: "-"))
-            writer.append(decimal: view.fields.wallTime.milliseconds)
+            writer.append(decimal: milliseconds)
+            if withOthers, let cursor {
+                writer.append(UInt8(ascii: "-"))
+                StreamPositions.writeOthers(
+                    of: cursor, partition: partition, offset: offset, into: &writer)
+            }
             if followsGap { writer.append(Array("-gap".utf8)) }
         }
     }
+
+    /// How long `excuseTrimming` may last. A first read takes far less, even on a busy node.
+    package static var excuseTime: Duration { .seconds(2) }
 
     package private(set) var cursor: StreamCursor
     /// The partitions that can have a matching message, and the tag of the filter's only key.
@@ -49,6 +62,8 @@ package struct StreamReader {
     private var seek: StreamSeek?
     /// Bit n is set if partition n has been read to its end.
     private var finished: UInt64 = 0
+    /// See `excuseTrimming`.
+    private var excused: [UInt64] = []
 
     /// An empty filter matches all topics. Only the partitions that `isOwn` selects are read.
     package init(
@@ -60,8 +75,30 @@ package struct StreamReader {
         self.tenant = tenant
         self.filter = filter
         tag = key?.tag
-        partitions = (key.map { [$0.partition] } ?? Array(cursor.offsets.indices)).filter(isOwn)
-        seek = partitions.isEmpty ? nil : StreamSeek(cursor, partitions: partitions)
+        let matching = key.map { [$0.partition] } ?? Array(cursor.offsets.indices)
+        partitions = matching.filter(isOwn)
+        // The newest messages are those of the whole stream, however many readers divide it.
+        let isShared = if case .last = cursor.search { true } else { false }
+        seek =
+            partitions.isEmpty
+            ? nil : StreamSeek(cursor, partitions: isShared ? matching : partitions)
+    }
+
+    /// A full stream trims all the time, and a new reader of its oldest messages has not lost those
+    /// that go before its first read. They are no gap if they are before the partition's entry in
+    /// `ends`. The owner passes an empty list after `excuseTime`.
+    package mutating func excuseTrimming(before ends: [UInt64]) { excused = ends }
+
+    /// Whether one of its partitions has a gap that is yet to be told.
+    package var hasGap: Bool { partitions.contains { cursor.gaps & 1 << $0 != 0 } }
+    /// Bit n is set if partition n has a gap, and no message that could tell it.
+    package var untoldGaps: UInt64 { cursor.gaps & finished }
+
+    package mutating func forgetGaps() { cursor.gaps = 0 }
+
+    /// Records that messages were lost after the reader had taken them.
+    package mutating func markGap() {
+        for partition in partitions { cursor.gaps |= 1 << partition }
     }
 
     package var isSeeking: Bool { seek != nil }
@@ -71,12 +108,20 @@ package struct StreamReader {
         cursor.layout.partition(partition, of: tenant)
     }
 
+    /// Moves on in a finished partition. The reader has no match before `offset`.
+    package mutating func skip(_ partition: Int, to offset: UInt64) {
+        guard isAtEnd(of: partition), offset > cursor.offsets[partition] else { return }
+        cursor.offsets[partition] = offset
+    }
+
     /// Has a finished partition read again. The reader has no match before `offset`.
     package mutating func resume(_ partition: Int, at offset: UInt64 = 0) {
-        guard isAtEnd(of: partition) else { return }
+        skip(partition, to: offset)
         finished &= ~(1 << partition)
-        cursor.offsets[partition] = max(cursor.offsets[partition], offset)
     }
+
+    /// Prepares `receive` for a page that another has read. No own read may be in flight.
+    package mutating func expectPage(of partition: Int) { current = partition }
 
     /// Continues from a stored cursor of the same stream.
     package mutating func rewind(to stored: StreamCursor) {
@@ -108,12 +153,12 @@ package struct StreamReader {
             guard let found = seek?.receive(page) else { return false }
             cursor = found
             seek = nil
-            return found.gaps != 0
+            return hasGap
         }
         let bit: UInt64 = 1 << current
-        let isNewGap = page.hasGap && (cursor.gaps | cursor.atOldest) & bit == 0
+        let isNewGap = page.hasGap && cursor.gaps & bit == 0 && !isExcused(page)
         if isNewGap { cursor.gaps |= bit }
-        if !page.items.isEmpty || page.isLast { cursor.atOldest &= ~bit }
+        if current < excused.count, !page.items.isEmpty || page.isLast { excused[current] = 0 }
         for (offset, range) in page.items {
             let outcome = page.bytes[range].withUnsafeBytes { record -> Outcome in
                 guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
@@ -122,7 +167,8 @@ package struct StreamReader {
                 return offer(
                     Item(
                         partition: current, offset: offset, followsGap: cursor.gaps & bit != 0,
-                        record: record, view: view))
+                        record: record, view: view, milliseconds: view.fields.wallTime.milliseconds,
+                        cursor: partitions.count > 1 ? cursor : nil))
             }
             switch outcome {
             case .taken: cursor.gaps &= ~bit
@@ -136,5 +182,29 @@ package struct StreamReader {
         cursor.offsets[current] = page.next
         if page.isLast { finished |= bit }
         return isNewGap
+    }
+
+    private func isExcused(_ page: StreamPage) -> Bool {
+        current < excused.count && page.items.first?.offset ?? page.next <= excused[current]
+    }
+
+    /// Offers a message record that tells all `untoldGaps`. Its position resumes after them.
+    package mutating func tellGaps(with notice: [UInt8], _ offer: (Item) -> Outcome) -> Outcome {
+        guard untoldGaps != 0 else { return .skipped }
+        let partition = untoldGaps.trailingZeroBitCount
+        var told = cursor
+        told.gaps &= ~untoldGaps
+        let outcome = notice.withUnsafeBytes { record -> Outcome in
+            guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
+                return .lost
+            }
+            return offer(
+                Item(
+                    partition: partition, offset: max(told.offsets[partition], 1) - 1,
+                    followsGap: true, record: record, view: view, milliseconds: 0,
+                    cursor: partitions.count > 1 ? told : nil))
+        }
+        if outcome == .taken { cursor = told }
+        return outcome
     }
 }

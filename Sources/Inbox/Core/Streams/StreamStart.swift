@@ -6,10 +6,8 @@ package enum StreamStart: Equatable, Sendable {
     case since(WallTime)
     /// At the newest matching messages.
     case last(Int)
-    /// After these offsets, by partition. Other partitions begin at their oldest message.
-    case after([Int: UInt64])
-    /// After a position in an earlier stream of this name: at the oldest messages, with a gap.
-    case afterDeleted
+    /// Partitions that the positions say nothing about begin at their oldest message.
+    case after(StreamPositions)
 
     package static let forms =
         "earliest, latest, since=15m, since=2026-12-27T09:30:00Z (past), last=1 to "
@@ -26,30 +24,12 @@ package enum StreamStart: Equatable, Sendable {
             (1...StreamLimits.lastMax).contains(count)
         {
             self = .last(count)
-        } else if text.hasPrefix("after="), let start = Self.positions(in: value, createdAt) {
-            self = start
+        } else if text.hasPrefix("after="),
+            let positions = StreamPositions(value, createdAt: createdAt)
+        {
+            self = .after(positions)
         } else {
             return nil
         }
-    }
-
-    /// The milliseconds by which the clock of a node's messages may be behind. Only a position that
-    /// is older than the stream by more belongs to a deleted stream.
-    private static var clockLagMax: UInt64 { 200 }
-
-    private static func positions(in text: String, _ createdAt: WallTime) -> StreamStart? {
-        var offsets: [Int: UInt64] = [:]
-        for position in text.split(separator: ",", omittingEmptySubsequences: false) {
-            var parts = position.split(separator: "-", omittingEmptySubsequences: false)
-            if parts.last == "gap" { parts.removeLast() }
-            let numbers = parts.compactMap { Int($0) }
-            guard numbers.count == parts.count, (2...3).contains(numbers.count),
-                offsets.updateValue(UInt64(numbers[1]), forKey: numbers[0]) == nil
-            else { return nil }
-            if numbers.count == 3, UInt64(numbers[2]) + clockLagMax < createdAt.milliseconds {
-                return .afterDeleted
-            }
-        }
-        return .after(offsets)
     }
 }

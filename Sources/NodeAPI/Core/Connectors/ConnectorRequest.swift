@@ -29,11 +29,17 @@ package struct ConnectorRequest: Equatable, Sendable {
         case report
         /// Returns `limits.streamBytes` as `bytes`, in decimal digits.
         case streamBudget
+        /// Returns as `bytes` a `StreamReaderPage` of the queue's tenant, from that worker of the
+        /// target node. From `ClusterVersion.definitions`.
+        case streamReaders(WorkerIndex, after: UInt64)
     }
+
+    /// Begins the cause of `dropped` if a stream has lost messages before a sink read them.
+    package static let gapCause = "STREAM_GAP: "
 
     private enum Kind: UInt8 {
         case command = 1
-        case query, credit, subscribe, unsubscribe, dropped, report, streamBudget
+        case query, credit, subscribe, unsubscribe, dropped, report, streamBudget, streamReaders
     }
 
     /// Its client ID begins with a zero byte. A query within a node may name a client's session.
@@ -71,6 +77,10 @@ package struct ConnectorRequest: Equatable, Sendable {
             writer.append(text: cause)
         case .report: writer.append(Kind.report.rawValue)
         case .streamBudget: writer.append(Kind.streamBudget.rawValue)
+        case .streamReaders(let worker, let serial):
+            writer.append(Kind.streamReaders.rawValue)
+            writer.append(bigEndian: worker.rawValue)
+            writer.append(bigEndian: serial)
         }
     }
 
@@ -99,6 +109,9 @@ package struct ConnectorRequest: Equatable, Sendable {
                 reason, count: try reader.amount(bytes), cause: try reader.text(bytes))
         case .report: action = .report
         case .streamBudget: action = .streamBudget
+        case .streamReaders:
+            action = .streamReaders(
+                WorkerIndex(try reader.readUInt16(bytes)), after: try reader.readUInt64(bytes))
         }
     }
 }

@@ -49,6 +49,12 @@ package struct StoredChange: Equatable, Sendable {
             keepsRevision: true)
     }
 
+    /// Records that a tenant has had a stream, so that the prefixes of replays keep their meaning.
+    /// The record has no name and no value, and is in no list of streams.
+    package static func rememberStreams(of tenant: TenantName) -> StoredChange {
+        StoredChange(key: .stream("", in: tenant), value: [], condition: .always)
+    }
+
     /// Deletes a record. Unless the condition says otherwise, the record need not exist.
     package static func delete(_ key: StoredKey, if condition: Condition = .always) -> StoredChange
     {

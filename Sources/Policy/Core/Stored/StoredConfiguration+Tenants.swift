@@ -9,12 +9,16 @@ extension StoredConfiguration {
         for kind in StoredKind.allCases {
             // The byte 1 skips all keys with the name before it; see `StoredKey`.
             var position = start.isEmpty ? [1] : Array(start.utf8)
-            for _ in 0..<limit {
+            var left = limit
+            while left > 0 {
                 guard let pair = self[kind].first(from: [kind.rawValue] + position),
                     let tenant = StoredKey(bytes: pair.key)?.tenant
                 else { break }
-                found.insert(tenant)
                 position = tenant.bytes + [1]
+                // `StoredChange.rememberStreams` does not keep a tenant in the list.
+                guard kind != .stream || !streams(in: .only(tenant)).isEmpty else { continue }
+                found.insert(tenant)
+                left -= 1
             }
         }
         return found

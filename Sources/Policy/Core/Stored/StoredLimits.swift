@@ -36,7 +36,10 @@ package enum StoredLimits {
         case .rules: TenantTable.maximumTenants + 1
         case .ban: 100_000
         case .apiKey: 1_000
-        case .stream: StoredStream.clusterPartitionsMax
+        // Each tenant may also have the record of `StoredChange.rememberStreams`.
+        case .stream:
+            StoredStream.clusterPartitionsMax
+                + (version >= .definitions ? TenantTable.maximumTenants : 0)
         case .group: StoredGroup.clusterMax
         case .connector: version >= .budgets ? connectorsMax : connectorsByDefault
         }

@@ -10,7 +10,7 @@ import MQTT
 /// | `$exclusive/FILTER` | `$share/$exclusive/FILTER` | `ExtendedTopics` |
 /// | `$queue/FILTER` | `$share/$queue/FILTER` | `ExtendedTopics` |
 /// | `$queue/NAME[/FILTER]` | the declared group NAME | `QueuePrefix: named` too |
-/// | `$replay/...`, `$stream/...` | a replay | a stream |
+/// | `$replay/...`, `$stream/...` | a replay | a stream, now or earlier |
 ///
 /// Without what it needs, a prefix is an ordinary level.
 package struct TopicSyntax: Sendable {

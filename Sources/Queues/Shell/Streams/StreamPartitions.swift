@@ -40,6 +40,28 @@ package struct StreamPartitions {
         }
     }
 
+    /// Asks only the partitions that the filter needs. See `StreamBounds` for `resolvesOldest`.
+    package func bounds(at start: StreamStart, filter: [UInt8] = [], resolvesOldest: Bool)
+        throws(QueueError) -> StreamBounds
+    {
+        let key = record.layout.onlyKey(of: filter)
+        let needed = key.map { [$0.partition] } ?? Array(0..<record.partitions)
+        let numbers = needed.map { number -> UInt32? in
+            self[number].send(.streamState(self[number].session))
+        }
+        var bounds = StreamBounds(record.layout, at: start)
+        for (number, response) in zip(needed, channel.wait(for: numbers)) {
+            guard let state = response?.bytes.flatMap(PartitionState.decode) else {
+                throw QueueError(.refused(.busy))
+            }
+            bounds.record(state, of: number, resolvesOldest: resolvesOldest)
+        }
+        for (number, check) in bounds.checks(of: needed, tenant: record.tenant.bytes) {
+            bounds.record(try read(check), of: number)
+        }
+        return bounds
+    }
+
     package func read(_ read: StreamRead) throws(QueueError) -> StreamPage {
         let queue = ManagedQueue(
             AdminSessionName(tenant: record.tenant, clientID: read.partition.clientID), channel)

@@ -72,8 +72,9 @@ package struct StreamSearch {
         else {
             throw QueueError(.queryInvalid, "'start' must be " + StreamStart.forms)
         }
-        let ends = try partitions.ends()
-        guard let first = StreamCursor(partitions.record.layout, at: start, ends: ends) else {
+        let bounds = try partitions.bounds(at: start, filter: query.filter, resolvesOldest: false)
+        let ends = bounds.ends
+        guard let first = bounds.cursor else {
             throw QueueError(
                 .queryInvalid, "'start' names a position that the stream has not reached")
         }

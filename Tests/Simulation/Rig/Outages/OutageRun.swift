@@ -91,6 +91,8 @@ package final class OutageRun {
         run(for: Self.recoveryTimeMax) {
             sink.queuedCount == 0 && streams.isSettled && keyed.isSettled && delayed.isSettled
         }
+        streams.measure(ask: ask)
+        run(for: Self.recoveryTimeMax) { streams.isSettled }
         presence.verify(&journal)
         order.verify(&journal)
         sink.verify(&journal)

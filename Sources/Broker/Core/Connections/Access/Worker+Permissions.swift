@@ -148,12 +148,16 @@ extension Worker {
             return authorizeDelivery(of: message.topicName, qos, session)
         }
         let origin = ReplayFilter.origin(of: message)
-        return (origin.streamTopic ?? []).withUnsafeBytes {
+        let mayReadStream = (origin.streamTopic ?? []).withUnsafeBytes {
             authorizeDelivery(of: $0, qos, session)
         }
-            && origin.inner.withUnsafeBytes {
-                authorizeDelivery(of: $0, through: origin.kind, qos, session)
-            }
+        guard mayReadStream else {
+            streams?.recordLoss(of: origin, session.ref)
+            return false
+        }
+        return origin.inner.withUnsafeBytes {
+            authorizeDelivery(of: $0, through: origin.kind, qos, session)
+        }
     }
 
     /// Checks a message that the client gets through a group or a replay.

@@ -22,6 +22,7 @@ extension AdminHandler {
                 if selected.isEmpty { return true }
             }
             var found = AdminSession(session, at: worker.address)
+            found.subscriptionCount += UInt32(replays(of: session).count)
             if list.search.listsSubscriptions { found.subscriptions = selected }
             page.sessions.append(found)
             bytes += found.clientID.count + found.user.count
@@ -104,7 +105,7 @@ extension AdminHandler {
                     filter: filter, options: SubscriptionOptions(rawValue: subscriber.options),
                     subscriptionID: subscriber.subscriptionID))
         }
-        return selected
+        return selected + replays(of: session).filter { selector.selects($0.filter) }
     }
 }
 

@@ -108,14 +108,23 @@ extension AdminHandler {
         connection.connectedAt = UInt64(session.pointee.connectedAtSeconds) * 1_000
         connection.inFlight = UInt32(session.pointee.windows.outbound.inFlight)
         connection.queuedMessages = UInt32(session.pointee.windows.queue.count)
-        connection.subscriptionCount = UInt32(session.pointee.filters.count)
+        connection.subscriptionCount = UInt32(
+            session.pointee.filters.count + replays(of: session).count)
         connection.receiveMaximum = session.pointee.windows.receiveMaximum
         return connection
     }
 
+    /// Those of a clean session. The range of a persistent session lists its replays.
+    func replays(of session: SessionHandle) -> [AdminSubscription] {
+        guard !session.pointee.windows.isStored else { return [] }
+        return worker.streams?.adminSubscriptions(of: session.ref) ?? []
+    }
+
+    /// The replays follow the last page of ordinary subscriptions.
     func subscriptionPage(_ session: SessionHandle, skip: Int) -> AdminResponse {
         let total = session.pointee.filters.count
-        let slots = session.pointee.filters.page(from: skip, limit: NodeRequestLimits.pageMax)
+        let slots = session.pointee.filters.page(
+            from: min(skip, total), limit: NodeRequestLimits.pageMax)
         let items = slots.compactMap { slot -> AdminSubscription? in
             guard let filter = worker.filters.filter(slot: slot),
                 let subscriber = worker.filters.subscriber(session: session.index, slot: slot)
@@ -125,7 +134,9 @@ extension AdminHandler {
                 options: SubscriptionOptions(rawValue: subscriber.options),
                 subscriptionID: subscriber.subscriptionID)
         }
-        return .subscriptionPage(items, hasMore: total - skip > NodeRequestLimits.pageMax)
+        let hasMore = total - skip > NodeRequestLimits.pageMax
+        let rest = hasMore ? [] : Array(replays(of: session).dropFirst(max(skip - total, 0)))
+        return .subscriptionPage(items + rest, hasMore: hasMore)
     }
 
     // MARK: Deleting a session

@@ -240,7 +240,9 @@ extension AdminHandler {
         _ name: AdminConnectionName, _ filter: [UInt8], _ ticket: UInt64
     ) {
         withConnection(name, ticket) { session in
-            guard !session.pointee.windows.isStored else {
+            // The connection also deletes the replay of a persistent session, and stops reading.
+            let isReplay = worker.streams?.subscription(filter, of: session.ref) != nil
+            guard isReplay || !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }
             guard isFilter(filter) else {

@@ -29,6 +29,7 @@ extension AdminHandler {
         case .unsubscribe(let epoch, let filter):
             isSent = change(.remove(filter), of: queue, epoch, ticket)
         case .dropped(let reason, let count, let cause):
+            if cause.hasPrefix(ConnectorRequest.gapCause) { worker.metrics.streamGaps &+= 1 }
             if let tenant = worker.tenants.register(queue.tenant) {
                 let record = worker.record(tenant, queue.clientID, because: EventCause(cause)) {
                     .session(.storedDropped(reason: reason))
@@ -41,9 +42,34 @@ extension AdminHandler {
             respond(ticket, .done)
         case .streamBudget:
             respond(ticket, .bytes(Array(String(worker.nodeLoad.streamBudget(worker.limits)).utf8)))
+        case .streamReaders(let index, let serial):
+            isSent = listReaders(on: index, after: serial, request, ticket)
         case .report: respond(ticket, .bytes(worker.port.connectorReport(of: queue.clientID)))
         }
         if !isSent { respond(ticket, .refused(.busy)) }
+    }
+
+    /// A thread's channel reaches one worker of its own node, which passes the request on.
+    private func listReaders(
+        on index: WorkerIndex, after serial: UInt64, _ request: ConnectorRequest, _ ticket: UInt64
+    ) -> Bool {
+        let target = WorkerAddress(node: worker.address.node, worker: index)
+        guard target == worker.address else {
+            guard Int(index.rawValue) < worker.host.workers,
+                forwarded.add(ticket, to: target.node, now: worker.now)
+            else { return false }
+            let envelope = NodeRequest.connector(request).envelope(ticket: ticket, to: target)
+            worker.sendBuffer.send(.adminRequest, to: target) { $0.append(envelope) }
+            return true
+        }
+        var page = StreamReaderPage()
+        if let streams = worker.streams, let tenant = worker.tenants.slot(of: request.queue.tenant)
+        {
+            page = streams.readers(of: tenant, after: serial)
+        }
+        page.workers = UInt16(clamping: worker.host.workers)
+        respond(ticket, .bytes(page.encoded))
+        return true
     }
 
     private func change(

@@ -22,7 +22,7 @@ struct ReplayFilter {
     var inner: [UInt8] { parsed.inner }
     /// What precedes the position in a delivered topic, or the original topic if it shows none.
     private let prefix: [UInt8]
-    private let showsPosition: Bool
+    let showsPosition: Bool
 
     /// Returns nil unless the filter is that of a replay.
     init?(_ parsed: ParsedTopic) {
@@ -56,17 +56,39 @@ struct ReplayFilter {
             .replay(stream: Array(name), start: hasPrefix ? levels[1] : nil, showsPosition: false))
     }
 
+    /// The record that tells a gap if no message does. It has no payload, and its topic is the
+    /// filter with `gap` for each wildcard.
+    func notice(at now: WallTime) -> [UInt8] {
+        let levels = TopicCoverage.levels(of: inner).map { level -> [UInt8] in
+            let isWildcard = level.elementsEqual("+".utf8) || level.elementsEqual("#".utf8)
+            return isWildcard ? Array("gap".utf8) : Array(level)
+        }
+        let topic = Array(levels.joined(separator: [Self.slash]).prefix(Int(UInt16.max)))
+        let fields = MessageRecordFields(
+            qos: .atLeastOnce, retain: false, expirySeconds: nil, publishedAt: now, publisherHash: 0
+        )
+        let none = [UInt8]()
+        var writer = ByteWriter()
+        MessageRecordEncoding(
+            fields, tenantSize: 0, clientIDSize: 0, topicSize: topic.count, propertiesSize: 0,
+            payloadSize: 0
+        ).write(
+            into: &writer, tenant: none.span.bytes, clientID: none.span.bytes,
+            topic: topic.span.bytes, properties: none.span.bytes, payload: none.span.bytes)
+        return writer.array
+    }
+
     /// Points the message's topic and properties to their delivered form, which is written to
     /// `scratch`. Returns false if the topic would be too long.
     func rewrite(
         _ message: inout Message, _ item: StreamReader.Item, keyLevel: Int?, hasProperties: Bool,
-        in scratch: inout ByteWriter
+        withOthers: Bool, in scratch: inout ByteWriter
     ) -> Bool {
         scratch.removeAll()
         scratch.append(bigEndian: UInt16(0))
         scratch.append(prefix)
         if showsPosition {
-            item.writePosition(into: &scratch)
+            item.writePosition(withOthers: withOthers, into: &scratch)
             scratch.append(Self.slash)
         }
         scratch.append(message.topicName)
@@ -75,7 +97,9 @@ struct ReplayFilter {
         scratch.patch(bigEndian: length, at: 0)
         if hasProperties {
             scratch.append(message.forwarded)
-            Self.appendProperty("stream-position", to: &scratch, item.writePosition)
+            Self.appendProperty("stream-position", to: &scratch) {
+                item.writePosition(withOthers: withOthers, into: &$0)
+            }
         }
         if hasProperties, start == nil {
             let key = StreamLayout.key(of: message.topicName, level: keyLevel)

@@ -11,10 +11,8 @@ final class ReplayRequest {
     }
 
     let filter: ReplayFilter
-    let layout: StreamLayout
-    let start: StreamStart
-    /// The next offset of each partition that the filter needs, as their responses arrive.
-    var ends: [UInt64]
+    /// Filled in as the responses of the partitions arrive.
+    var bounds: StreamBounds
     var openQueries = 0
     var cursor: StreamCursor?
 
@@ -32,11 +30,21 @@ final class ReplayRequest {
             let start = microseconds.map({ .since(WallTime(milliseconds: $0 / 1_000)) })
                 ?? StreamStart(filter.start ?? offset ?? "latest", in: stream, now: now)
         else { throw Refusal(text: "the start must be " + StreamStart.forms) }
-        (self.filter, self.start, layout) = (filter, start, stream.layout)
-        ends = Array(repeating: .max, count: stream.partitions)
+        self.filter = filter
+        bounds = StreamBounds(stream.layout, at: start)
     }
 
     var partitions: [Int] {
-        layout.onlyKey(of: filter.inner).map { [$0.partition] } ?? Array(ends.indices)
+        bounds.layout.onlyKey(of: filter.inner).map { [$0.partition] } ?? Array(bounds.ends.indices)
+    }
+
+    /// Whether this continues a persistent session's other replay. A client that resumes by
+    /// position writes a new filter each time, and must not collect replays.
+    func continues(_ other: ReplayFilter) -> Bool {
+        guard case .after = bounds.start, filter.start != nil, other.start != nil else {
+            return false
+        }
+        return other.name == filter.name && other.inner == filter.inner
+            && other.showsPosition == filter.showsPosition && other.start != filter.start
     }
 }

@@ -23,9 +23,20 @@ extension StreamReaders {
     }
 
     func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {
+        subscription.catchUpWithTails()
+        if worker.now > subscription.excusedUntil { subscription.reader.excuseTrimming(before: []) }
+        if subscription.loss == .unmarked {
+            subscription.reader.markGap()
+            subscription.loss = .marked
+        }
         // A reader that has lost its access to the stream keeps its position.
         guard mayRead(subscription.filter, subscription.options.maximumQoS, session) else {
-            return delay(subscription, as: .failed)
+            guard subscription.loss == .marked, session.pointee.windows.isStored else {
+                return delay(subscription, as: .failed)
+            }
+            var insert = InsertEncoder(tenant: worker.tenants.name(of: subscription.tenant))
+            insert.finish()
+            return store(subscription, queuing: Array(insert.bytes), session)
         }
         guard hasRoom(subscription, session) else { return delay(subscription, as: .blocked) }
         if let stored = session.pointee.stored { return feed(page, subscription, stored, session) }
@@ -62,63 +73,62 @@ extension StreamReaders {
         return filter.accessTopic.withUnsafeBytes { worker.authorizeDelivery(of: $0, qos, session) }
     }
 
-    /// Passes on the messages that the client may get, in their delivered form.
+    /// Passes on the messages of a page, and then the notice of a gap if one is due.
     private func offer(
         _ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle,
         _ take: (inout Message) -> StreamReader.Outcome
     ) {
-        let (filter, options) = (subscription.filter, subscription.options)
-        let hasProperties =
-            session.pointee.windows.version == .v5 || session.pointee.windows.isStored
         var (reader, taken, isCutShort) = (subscription.reader, 0, false)
-        let keyLevel = reader.cursor.layout.keyLevel
-        let isNewGap = filter.publisher.withUnsafeBytes { publisher in
-            reader.receive(page) { item in
-                var message = Message(record: item.record, tenant: subscription.tenant)
-                guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
-                    message.remainingSeconds(worker.messageTime) != 0,
-                    worker.authorizeDelivery(
-                        of: message.topicName, through: filter.parsed.kind, options.maximumQoS,
-                        session)
-                else { return .skipped }
-                (message.publisher, message.qos, message.retain) = (
-                    publisher, options.maximumQoS, false
-                )
-                guard
-                    filter.rewrite(
-                        &message, item, keyLevel: keyLevel, hasProperties: hasProperties,
-                        in: &scratch)
-                else {
-                    worker.dropOversize(message, session)
-                    return .lost
-                }
-                let outcome = take(&message)
-                if outcome == .refused { isCutShort = true } else { taken += 1 }
+        let isNewGap = subscription.filter.publisher.withUnsafeBytes { publisher -> Bool in
+            let isNewGap = reader.receive(page) { item in
+                let outcome = pass(item, as: publisher, subscription, session, take)
+                if outcome == .refused { isCutShort = true }
+                if outcome == .taken { taken += 1 }
                 return outcome
             }
+            guard subscription.isNoticeDue(at: worker.now) else { return isNewGap }
+            let outcome = reader.tellGaps(with: subscription.filter.notice(at: worker.messageTime))
+            {
+                pass($0, as: publisher, subscription, session, take)
+            }
+            // If the client may not have the notice, its next message tells the gap.
+            if outcome == .skipped || outcome == .lost { subscription.noticeAt = .distantFuture }
+            return isNewGap
         }
         subscription.reader = reader
         subscription.recordPage(taken: taken, isCutShort: isCutShort, isLast: page.isLast)
         worker.metrics.streamMessages &+= UInt64(taken)
-        if isNewGap { reportGap(in: filter.name, session) }
+        if isNewGap { reportGap(in: subscription.filter.name, session) }
+        planNotice(subscription)
         parkIfAtEnd(subscription)
     }
 
-    /// The number of missed messages is unknown, so a gap counts as one drop.
-    private func reportGap(in stream: String, _ session: SessionHandle) {
-        worker.metrics.streamGaps &+= 1
-        let cause = EventCause(
-            "the stream '\(stream)' no longer has messages that this reader has not "
-                + "read; see its keep"
-        )
-        worker.countDrop(
-            .expired, kind: .storedDropped, session.pointee.tenant,
-            client: session.pointee.publisherHash
-        ) {
-            worker.record(session, because: cause.named("STREAM_GAP")) {
-                .session(.storedDropped(reason: .expired))
-            }
+    /// Passes on a message in its delivered form, if the client may get it.
+    private func pass(
+        _ item: StreamReader.Item, as publisher: UnsafeRawBufferPointer,
+        _ subscription: StreamSubscription, _ session: SessionHandle,
+        _ take: (inout Message) -> StreamReader.Outcome
+    ) -> StreamReader.Outcome {
+        let (filter, options) = (subscription.filter, subscription.options)
+        var message = Message(record: item.record, tenant: subscription.tenant)
+        guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
+            message.remainingSeconds(worker.messageTime) != 0,
+            worker.authorizeDelivery(
+                of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
+        else { return .skipped }
+        (message.publisher, message.qos, message.retain) = (publisher, options.maximumQoS, false)
+        let hasProperties =
+            session.pointee.windows.version == .v5 || session.pointee.windows.isStored
+        let withOthers = worker.sendBuffer.versions.active >= .definitions
+        guard
+            filter.rewrite(
+                &message, item, keyLevel: subscription.stored.cursor.layout.keyLevel,
+                hasProperties: hasProperties, withOthers: withOthers, in: &scratch)
+        else {
+            worker.dropOversize(message, session)
+            return .lost
         }
+        return take(&message)
     }
 
     // MARK: Persistent sessions
@@ -160,23 +170,37 @@ extension StreamReaders {
         }
         let (old, new) = (subscription.stored.cursor, subscription.reader.cursor)
         guard
-            insert.messageCount > 0
+            insert.messageCount > 0 || new.gaps != old.gaps || page.hasGap && new != old
                 || new != old && worker.now >= subscription.fedAt + Self.saveInterval
         else {
             return schedule(subscription)
         }
         insert.finish()
-        let replay = StoredReplay(subscription.stored.subscription, new)
+        store(subscription, queuing: Array(insert.bytes), session)
+    }
+
+    private func store(
+        _ subscription: StreamSubscription, queuing insert: [UInt8], _ session: SessionHandle
+    ) {
+        let new = subscription.reader.cursor
         propose(
-            .advance(from: old, insert: Array(insert.bytes)), replay, session,
-            .feed(subscription, new))
+            .advance(from: subscription.stored.cursor, insert: insert),
+            StoredReplay(subscription.stored.subscription, new), session, .feed(subscription, new))
     }
 
     /// After an unknown outcome, the result of the next feed shows where the stored cursor is.
-    func fed(_ subscription: StreamSubscription, to cursor: StreamCursor, _ result: FeedResult?) {
+    func fed(_ subscription: StreamSubscription, to cursor: StreamCursor, _ bytes: [UInt8]) {
+        // An operator has deleted the replay.
+        if InboxResult.status(of: bytes) == .noSession { return end(subscription) }
+        let result = FeedResult.decode(bytes)
+        // A SUBSCRIBE has moved the replay to another stream, and is about to end this.
+        if let result, result.cursor.layout != cursor.layout { return end(subscription) }
         if let result {
             subscription.stored.cursor = result.cursor
             (subscription.fedThrough, subscription.fedAt) = (result.lastSequence, worker.now)
+        }
+        if subscription.loss == .marked {
+            subscription.loss = result?.cursor == cursor ? nil : .unmarked
         }
         guard result?.cursor != cursor else { return schedule(subscription) }
         subscription.reader.rewind(to: subscription.stored.cursor)

@@ -6,7 +6,7 @@ import Policy
 /// Starts and ends replays.
 ///
 /// ```
-///   SUBSCRIBE -> validate -> query the partitions' ends -> store the cursor, if the session is
+///   SUBSCRIBE -> validate -> fill in `StreamBounds` -> store the cursor, if the session is
 ///   persistent -> SUBACK -> read
 /// ```
 extension StreamReaders {
@@ -37,7 +37,9 @@ extension StreamReaders {
             Self.tenantReplaysMax - count(of: session.pointee.tenant))
         for (position, entry) in task.entries.enumerated() where !entry.code.isFailure {
             guard let request = entry.replay else { continue }
-            let isNew = subscription(entry.filter, of: session.ref) == nil
+            let isNew =
+                subscription(entry.filter, of: session.ref) == nil
+                && replaced(by: request, session).isEmpty
             guard !isNew || room > 0 else {
                 let limits =
                     "\(StreamLimits.replaysMax) replays, and a tenant "
@@ -47,35 +49,81 @@ extension StreamReaders {
             }
             if isNew { room -= 1 }
             task.waiting += 1
-            request.openQueries = request.partitions.count
-            for partition in request.partitions {
-                let name = request.layout.partition(
-                    partition, of: worker.tenants.name(of: session.pointee.tenant))
-                let operation = StreamOperation.state(task, entry: position, partition: partition)
-                if !send(.streamState(name), to: name, operation) { complete(operation, []) }
-            }
+            queryBounds(request, task, position, session)
+        }
+    }
+
+    private func replaced(by request: ReplayRequest, _ session: SessionHandle)
+        -> [StreamSubscription]
+    {
+        guard session.pointee.windows.isStored else { return [] }
+        return subscriptions(of: session.ref).filter { request.continues($0.filter) }
+    }
+
+    private func queryBounds(
+        _ request: ReplayRequest, _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
+    ) {
+        let tenant = worker.tenants.name(of: session.pointee.tenant)
+        let checks = request.bounds.checks(of: request.partitions, tenant: tenant)
+        request.openQueries = request.partitions.count + checks.count
+        for partition in request.partitions {
+            let name = request.bounds.layout.partition(partition, of: tenant)
+            let operation = StreamOperation.state(task, entry: position, partition: partition)
+            if !send(.streamState(name), to: name, operation) { complete(operation, []) }
+        }
+        for (partition, read) in checks {
+            let operation = StreamOperation.check(task, entry: position, partition: partition)
+            if !send(.streamRead(read), to: read.partition, operation) { complete(operation, []) }
         }
     }
 
     func stateReceived(
         _ state: PartitionState?, of partition: Int, _ task: SubscribeTask, _ position: Int
     ) {
+        if let state { task.entries[position].replay?.bounds.record(state, of: partition) }
+        boundReceived(isKnown: state != nil, task, position)
+    }
+
+    func checked(_ page: StreamPage?, of partition: Int, _ task: SubscribeTask, _ position: Int) {
+        if let page { task.entries[position].replay?.bounds.record(page, of: partition) }
+        boundReceived(isKnown: page != nil, task, position)
+    }
+
+    private func boundReceived(isKnown: Bool, _ task: SubscribeTask, _ position: Int) {
         guard let request = task.entries[position].replay else { return }
-        if let state {
-            request.ends[partition] = state.end
-        } else {
-            task.entries[position].code = .implementationSpecificError
-        }
+        if !isKnown { task.entries[position].code = .implementationSpecificError }
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
-        request.cursor = StreamCursor(request.layout, at: request.start, ends: request.ends)
-        if request.cursor == nil {
+        request.cursor = request.bounds.cursor
+        if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(
                 .topicFilterInvalid, "after= names a position that the stream has not reached")
         }
         guard let session = worker.find(task.session), session.pointee.windows.isStored,
+            let cursor = Self.replay(task.entries[position], task)?.cursor
+        else { return worker.arrived(task) }
+        let replaced = self.replaced(by: request, session)
+        for one in replaced { end(one) }
+        // What this connection has already sent since that position is not sent again.
+        let continued = replaced.first { one in
+            guard let start = one.resumedAt, start.layout == cursor.layout else { return false }
+            return !cursor.isBehind(start, in: request.partitions)
+        }
+        guard let continued else { return takeOver(nil, from: replaced, task, position) }
+        propose(
+            .open, continued.stored, session, .takeOver(task, entry: position, replaced: replaced))
+    }
+
+    /// Deletes the replaced replays, and stores the new one. It begins no earlier than `reached`.
+    func takeOver(
+        _ reached: StreamCursor?, from replaced: [StreamSubscription], _ task: SubscribeTask,
+        _ position: Int
+    ) {
+        if let reached { task.entries[position].replay?.cursor?.catchUp(with: reached) }
+        guard let session = worker.find(task.session),
             let replay = Self.replay(task.entries[position], task)
         else { return worker.arrived(task) }
+        for one in replaced { close(one, session, for: task) }
         propose(.open, replay, session, .open(task, entry: position))
     }
 
@@ -86,7 +134,14 @@ extension StreamReaders {
 
     /// Call this after SUBACK.
     func start(_ task: SubscribeTask, _ session: SessionHandle) {
-        for replay in task.entries.compactMap({ Self.replay($0, task) }) { add(replay, session) }
+        for entry in task.entries {
+            guard let request = entry.replay, let replay = Self.replay(entry, task),
+                let new = add(replay, session)
+            else { continue }
+            new.reader.excuseTrimming(before: request.bounds.oldestStarts)
+            new.excusedUntil = worker.now + StreamReader.excuseTime
+            if new.reader.hasGap { reportGap(in: new.filter.name, session) }
+        }
     }
 
     private static func replay(_ entry: SubscribeTask.Entry, _ task: SubscribeTask) -> StoredReplay?
@@ -110,11 +165,11 @@ extension StreamReaders {
     }
 
     private func close(
-        _ subscription: StreamSubscription, _ session: SessionHandle, for task: SubscribeTask?
+        _ subscription: StreamSubscription, _ session: SessionHandle, for task: SubscribeTask
     ) {
         end(subscription)
         guard session.pointee.windows.isStored else { return }
-        task?.waiting += 1
+        task.waiting += 1
         propose(.close, subscription.stored, session, .close(task))
     }
 
@@ -126,12 +181,10 @@ extension StreamReaders {
         worker.arrived(task)
     }
 
+    /// A persistent session keeps its replay; see `waitsForNewStream`.
     func streamDeleted(_ subscription: StreamSubscription, _ session: SessionHandle) {
-        let layout = subscription.stored.cursor.layout
-        for one in subscriptions(of: session.ref) where one.stored.cursor.layout == layout {
-            close(one, session, for: nil)
-        }
-        let text = "the stream '\(layout.name)' was deleted"
+        for one in subscriptions(of: session.ref) { end(one) }
+        let text = "the stream '\(subscription.filter.name)' was deleted"
         worker.disconnect(
             session, .implementationSpecificError, .disconnect(.byServer), reason: text,
             because: EventCause(text))
@@ -148,8 +201,43 @@ extension StreamReaders {
     func restored(_ replays: [StoredReplay]?, _ session: SessionHandle) {
         guard session.pointee.phase == .live else { return }
         guard let replays else { return disconnectForStorage(session) }
-        for replay in replays { add(replay, session) }
+        let losses = earlyLosses.removeValue(forKey: session.ref) ?? []
+        for replay in replays {
+            guard let new = add(replay, session) else { continue }
+            new.resumedAt = replay.cursor
+            new.awaitsStream = true
+            if losses.contains(new.filter.accessTopic) { new.loss = .unmarked }
+        }
         worker.beginInput(session)
+    }
+
+    /// A client with Session Present need not subscribe again. If its stream was deleted, its
+    /// replay therefore waits, and continues at the beginning of the next stream with that name.
+    func waitsForNewStream(_ subscription: StreamSubscription) -> Bool {
+        guard let configuration = worker.options.configurationStore?.snapshot,
+            let session = worker.find(subscription.session)
+        else { return false }
+        let tenant = worker.tenants[subscription.tenant].pointee.name
+        guard let stream = configuration.stream(subscription.filter.name, in: tenant)?.record,
+            !stream.isDeleted
+        else {
+            delay(subscription, as: .failed)
+            return true
+        }
+        guard stream.layout != subscription.stored.cursor.layout else { return false }
+        let cursor = StreamCursor(beginningOf: stream.layout, followsGap: true)
+        let replay = StoredReplay(subscription.stored.subscription, cursor)
+        propose(.open, replay, session, .rebind(subscription))
+        return true
+    }
+
+    func rebound(_ subscription: StreamSubscription, _ result: FeedResult?) {
+        guard subscription.phase != .ended, let session = worker.find(subscription.session),
+            let result,
+            let new = add(StoredReplay(subscription.stored.subscription, result.cursor), session)
+        else { return delay(subscription, as: .failed) }
+        new.awaitsStream = true
+        if new.reader.hasGap { reportGap(in: new.filter.name, session) }
     }
 
     private func disconnectForStorage(_ session: SessionHandle) {

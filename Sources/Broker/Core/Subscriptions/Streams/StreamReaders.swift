@@ -7,7 +7,7 @@ import Policy
 /// ```
 ///   tenant's window -> read a page -> write it to the client, or feed it to its queue
 ///         ^                                |
-///         +---- more, or woken by the `PartitionTail` of a finished partition
+///         +---- more; a `PartitionTail` has the pages of a finished partition
 /// ```
 /// History and live messages have separate windows, so that long replays do not delay live readers.
 /// Owned by a worker, which creates it for its first replay. Bounded by `tenantReplaysMax`.
@@ -33,7 +33,11 @@ final class StreamReaders {
     /// The subscriptions that share each read in flight.
     private var reads:
         [StreamRead: [(subscription: StreamSubscription, window: Int, charge: WindowCharge)]] = [:]
-    private var tails: [SessionName: PartitionTail] = [:]
+    var tails: [SessionName: PartitionTail] = [:]
+    /// By serial, the subscriptions that have a `noticeAt`.
+    var awaitingNotice: [UInt64: StreamSubscription] = [:]
+    /// For sessions whose replays are not known yet, the `accessTopic` of those with a `Loss`.
+    var earlyLosses: [SessionRef: Set<[UInt8]>] = [:]
     private var delayed: [StreamSubscription] = []
     private var hasTimer = false
     private var ticks: UInt32 = 0
@@ -43,29 +47,37 @@ final class StreamReaders {
     // MARK: Subscriptions
 
     func subscriptions(of session: SessionRef) -> [StreamSubscription] { bySession[session] ?? [] }
+    var allSubscriptions: [StreamSubscription] { bySession.values.flatMap { $0 } }
     func count(of tenant: TenantSlot) -> Int { countByTenant[tenant.index] ?? 0 }
 
     func subscription(_ filter: [UInt8], of session: SessionRef) -> StreamSubscription? {
         bySession[session]?.first { $0.stored.subscription.filter == filter }
     }
 
-    /// A repeated subscription only changes its options.
-    func add(_ replay: StoredReplay, _ session: SessionHandle) {
+    func nextSerial() -> UInt64 {
+        lastSerial += 1
+        return lastSerial
+    }
+
+    /// Returns nil for a repeated subscription, which only changes its options.
+    func add(_ replay: StoredReplay, _ session: SessionHandle) -> StreamSubscription? {
         if let old = subscription(replay.subscription.filter, of: session.ref) {
             if old.stored.cursor.layout == replay.cursor.layout {
-                return old.stored.subscription = replay.subscription
+                old.stored.subscription = replay.subscription
+                return nil
             }
             end(old)
         }
-        lastSerial += 1
         let tenant = worker.tenants.name(of: session.pointee.tenant)
-        guard let new = StreamSubscription(replay, serial: lastSerial, session, tenantName: tenant)
-        else { return }
+        guard
+            let new = StreamSubscription(replay, serial: nextSerial(), session, tenantName: tenant)
+        else { return nil }
         bySession[session.ref, default: []].append(new)
         countByTenant[new.tenant.index, default: 0] += 1
         worker.metrics.streamReaders &+= 1
         schedule(new)
         armTimer()
+        return new
     }
 
     func end(_ subscription: StreamSubscription) {
@@ -76,13 +88,13 @@ final class StreamReaders {
         }
         countByTenant[subscription.tenant.index]? -= 1
         worker.metrics.streamReaders &-= 1
-        for partition in subscription.reader.partitions
-        where subscription.parked & 1 << partition != 0 {
-            tails[subscription.reader.name(of: partition)]?.remove(subscription)
-        }
+        for tail in subscription.tails.values { tail.remove(subscription) }
     }
 
-    func remove(_ session: SessionRef) { for one in subscriptions(of: session) { end(one) } }
+    func remove(_ session: SessionRef) {
+        earlyLosses[session] = nil
+        for one in subscriptions(of: session) { end(one) }
+    }
 
     // MARK: Scheduling
 
@@ -134,8 +146,9 @@ final class StreamReaders {
         for tail in tails.values.sorted(by: {
             $0.name.clientID.lexicographicallyPrecedes($1.name.clientID)
         }) {
-            ticks % Self.ticksPerReview == 0 ? wake(tail, to: tail.offset, tags: nil) : watch(tail)
+            ticks % Self.ticksPerReview == 0 ? wakeAll(tail) : watch(tail)
         }
+        wakeForNotices()
         armTimer()
     }
 
@@ -146,6 +159,7 @@ final class StreamReaders {
     }
 
     private func read(_ subscription: StreamSubscription, in window: Int) {
+        if subscription.awaitsStream, waitsForNewStream(subscription) { return }
         guard
             var read = subscription.reader.nextRead(
                 messagesMax: subscription.pageMessages, now: .zero)
@@ -172,19 +186,19 @@ final class StreamReaders {
         switch operation {
         case .state(let task, let entry, let partition):
             stateReceived(.decode(result), of: partition, task, entry)
+        case .check(let task, let entry, let partition):
+            checked(.decode(result), of: partition, task, entry)
+        case .takeOver(let task, let entry, let replaced):
+            takeOver(FeedResult.decode(result)?.cursor, from: replaced, task, entry)
+        case .rebind(let subscription): rebound(subscription, .decode(result))
         case .open(let task, let entry): opened(result, task, entry)
-        case .close(let task): if let task { closed(result, task) }
+        case .close(let task): closed(result, task)
         case .restore(let session):
             worker.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
         case .read(let read): readDone(read, result)
-        case .feed(let subscription, let cursor): fed(subscription, to: cursor, .decode(result))
-        case .tail(let tail, let offset):
-            guard offset == tail.offset else { return }
-            if let update = StreamUpdate.decode(result), update.end != offset {
-                wake(tail, to: update.end, tags: update.tags)
-            } else if InboxResult.status(of: result) == .noSession {
-                wake(tail, to: offset, tags: nil)
-            }
+        case .feed(let subscription, let cursor): fed(subscription, to: cursor, result)
+        case .tail(let tail, let offset): tailUpdated(tail, from: offset, result)
+        case .tailPage(let tail, let offset): tailRead(tail, from: offset, .decode(result))
         }
     }
 
@@ -196,43 +210,16 @@ final class StreamReaders {
             guard subscription.phase == .busy, let session = worker.find(subscription.session)
             else { continue }
             if let page {
+                subscription.awaitsStream = false
                 deliver(page, subscription, session)
-            } else if InboxResult.status(of: result) == .noSession, !worker.routeLease.isSuspended {
+            } else if InboxResult.status(of: result) == .noSession, !subscription.awaitsStream,
+                !worker.routeLease.isSuspended
+            {
                 // During a repair, a missing partition is about to be created again.
                 streamDeleted(subscription, session)
             } else {
                 delay(subscription, as: .failed)
             }
         }
-    }
-
-    // MARK: Tails
-
-    /// Parks the subscription if its last page has reached the end of the partition.
-    func parkIfAtEnd(_ subscription: StreamSubscription) {
-        let partition = subscription.reader.current
-        guard subscription.reader.isAtEnd(of: partition), subscription.parked & 1 << partition == 0,
-            subscription.phase != .ended
-        else { return }
-        let name = subscription.reader.name(of: partition)
-        let tail = tails[name] ?? PartitionTail(name, partition: partition)
-        let wasEmpty = tail.isEmpty
-        guard tail.park(subscription) else { return subscription.reader.resume(partition) }
-        tails[name] = tail
-        if wasEmpty { watch(tail) }
-    }
-
-    private func wake(_ tail: PartitionTail, to end: UInt64, tags: [UInt32]?) {
-        for one in tail.advance(to: end, tags: tags) where one.phase == .idle { schedule(one) }
-        if !tail.isEmpty { watch(tail) }
-    }
-
-    /// If the query fails, the next tick sends another.
-    private func watch(_ tail: PartitionTail) {
-        lastSerial += 1
-        let query = StreamTail(
-            tail.name, offset: tail.offset, worker: worker.address,
-            serial: UInt32(truncatingIfNeeded: lastSerial))
-        _ = send(.streamTail(query), to: tail.name, .tail(tail, offset: tail.offset))
     }
 }

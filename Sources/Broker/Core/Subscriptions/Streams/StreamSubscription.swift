@@ -16,6 +16,9 @@ final class StreamSubscription {
         case ended
     }
 
+    /// How far the loss of queued messages has become a gap in the stored cursor.
+    enum Loss { case unmarked, marked }
+
     /// Orders the subscriptions of a worker.
     let serial: UInt64
     let session: SessionRef
@@ -29,8 +32,17 @@ final class StreamSubscription {
     var isLive = false
     /// Whether the next tick looks at it.
     var awaitsTick = false
-    /// Bit n is set while the `PartitionTail` of partition n has this subscription.
-    var parked: UInt64 = 0
+    /// By partition, the tails in which it is parked.
+    var tails: [Int: PartitionTail] = [:]
+    /// The stored cursor with which the connection began, if it has resumed this replay.
+    var resumedAt: StreamCursor?
+    /// Whether it was resumed and has not found its stream yet. It then outlasts a deletion.
+    var awaitsStream = false
+    /// When `StreamReader.excuseTrimming` ends.
+    var excusedUntil = Instant.zero
+    /// When a gap that no message has told gets a notice.
+    var noticeAt: Instant?
+    var loss: Loss?
     /// The sequence of the last message that was fed to the session's queue, and when.
     var fedThrough: UInt64 = 0
     var fedAt = Instant.zero
@@ -47,6 +59,13 @@ final class StreamSubscription {
     }
 
     var options: SubscriptionOptions { SubscriptionOptions(rawValue: stored.subscription.options) }
+
+    func isNoticeDue(at now: Instant) -> Bool { noticeAt.map { $0 <= now } ?? false }
+
+    /// Moves the cursor past the messages that the tails have examined for it.
+    func catchUpWithTails() {
+        for (partition, tail) in tails { reader.skip(partition, to: tail.offset) }
+    }
 
     /// Adapts the size of a page to what the client takes at once.
     func recordPage(taken: Int, isCutShort: Bool, isLast: Bool) {

@@ -1,0 +1,192 @@
+"""The positions of the readers of streams: resuming, gaps, backlogs and administration."""
+
+import urllib.parse
+
+import test_streams
+from destinations import Web
+from harness import wait_until
+from test_streams import numbers
+
+
+def position(message):
+    return message.topic.split("/")[3]
+
+
+class ReaderTest(test_streams.StreamTest):
+    def readers(self, stream):
+        return {one["name"]: one for one in self.node.api("GET", f"/streams/{stream}").json["readers"]}
+
+    def backlog(self, stream, name):
+        return self.readers(stream).get(name, {}).get("backlog")
+
+    def filters(self, client):
+        return [one["filter"] for one in self.node.api("GET", f"/sessions/{client}").json["subscriptions"]]
+
+    def leave(self, reader, name):
+        reader.ping()
+        reader.disconnect()
+        wait_until(lambda: not self.node.api("GET", f"/sessions/{name}").json["online"])
+
+    def purge(self, stream):
+        self.assertEqual(self.node.api("POST", f"/streams/{stream}/purge", {"before": "now"}).status, 200)
+
+
+class PositionTests(ReaderTest):
+    def test_the_last_position_suffices_to_resume(self):
+        self.define("resume", partitions=8)
+        self.publish("resume/{}", range(200))
+        found, start = [], "earliest"
+        for _ in range(4):
+            with self.replay(f"$replay/resume/{start}/+/#") as reader:
+                messages = [reader.receive() for _ in range(50)]
+            found += [int(message.payload) for message in messages]
+            start = "after=" + position(messages[-1])
+        self.assertEqual(sorted(found), list(range(200)))
+
+    def test_a_persistent_session_that_resumes_by_position_has_one_replay(self):
+        self.define("again", partitions=2)
+        start = "earliest"
+        for number in range(20):
+            reader = self.replay(f"$replay/again/{start}/+/#", "again", clean=False)
+            self.assertEqual(self.filters("again"), [f"$replay/again/{start}/+/#"])
+            self.publish("again/{}", [number])
+            message = reader.receive()
+            self.assertEqual(int(message.payload), number)
+            start = "after=" + position(message)
+            wait_until(lambda: self.backlog("again", "again") == 0)
+            self.leave(reader, "again")
+
+    def test_a_gap_without_a_next_message_has_a_notice(self):
+        self.define("notice", partitions=4)
+        self.leave(self.replay("$replay/notice/earliest/+/notice/+/t", "notice", clean=False), "notice")
+        self.publish("notice/7/t", range(3))
+        self.purge("notice")
+        self.assertTrue(self.readers("notice")["notice"]["gap"])
+        message = self.connect(self.node, "notice", clean=False).receive()
+        self.assertRegex(message.topic, r"-gap/notice/gap/t$")
+        self.assertEqual(message.payload, b"")
+
+    def test_live_readers_get_only_their_topics(self):
+        self.define("live", partitions=2)
+        forms = ["live/{}/#", "live/{}/t", "+/{}/+"]
+        readers = [self.replay(f"$replay/live/latest/-/{forms[n % 3].format(n)}", f"live{n}", clean=n % 2 == 0)
+                   for n in range(30)]
+        for _ in range(3):
+            self.publish("live/{}/t", range(40))
+        for number, reader in enumerate(readers):
+            self.assertEqual((numbers(reader, 3), reader.pending()), ([number] * 3, []))
+
+    def test_queued_messages_that_a_rule_has_dropped_are_a_gap(self):
+        self.define("denied")
+        self.publish("denied/a", range(10))
+        reader = self.replay("$replay/denied/earliest/+/#", "denied", clean=False, receive_maximum=1)
+        wait_until(lambda: self.node.api("GET", "/sessions/denied").json["queuedMessages"] == 10)
+        reader.close()
+        text = "default allow\ndeny subscribe $stream/denied\n"
+        self.assertIn(self.node.api("PUT", "/rules", {"text": text}).status, (200, 201))
+        self.addCleanup(self.node.api, "DELETE", "/rules")
+        reader = self.connect(self.node, "denied", clean=False)
+        wait_until(lambda: self.readers("denied")["denied"]["gap"])
+        self.node.api("DELETE", "/rules")
+        self.publish("denied/a", [10])
+        messages = [reader.receive()]
+        while messages[-1].payload != b"10":
+            messages.append(reader.receive())
+        self.assertTrue(any("-gap/" in message.topic for message in messages))
+
+
+class AdministrationTests(ReaderTest):
+    def test_a_replay_is_listed_explained_and_deleted(self):
+        self.define("listed")
+        name = "$replay/listed/latest/+/listed/7/#"
+        query = urllib.parse.urlencode({"filter": name})
+        for client in ("clean", "stored", "offline"):
+            reader = self.replay(name, client, clean=client == "clean")
+            if client == "offline":
+                self.leave(reader, client)
+            self.assertEqual(self.filters(client), [name])
+            self.assertEqual(self.readers("listed")[client]["connected"], client != "offline")
+            self.assertIn(name, self.node.ctl("streams", "show", "listed").stdout)
+            self.assertIn(name, self.node.ctl("why", "--client", client, "--topic", "listed/8").stdout)
+            self.assertEqual(self.node.api("GET", "/export/subscriptions").json["items"], [])
+            path = f"/sessions/{client}/subscriptions?{query}"
+            self.assertEqual([self.node.api("DELETE", path).status for _ in range(2)], [204, 404])
+            self.assertEqual((self.filters(client), self.readers("listed")), ([], {}))
+
+    def test_the_backlog_is_what_is_then_delivered(self):
+        self.define("behind", partitions=4)
+        expected = {"#": 60, "behind/+/a": 20, "behind/3/a": 1}
+        for number, text in enumerate(expected):
+            self.leave(self.replay(f"$replay/behind/latest/+/{text}", f"b{number}", clean=False), f"b{number}")
+        self.publish("behind/{}/a", range(20))
+        self.publish("behind/{}/b", range(40))
+        for number, count in enumerate(expected.values()):
+            self.assertEqual(self.backlog("behind", f"b{number}"), count)
+            reader = self.connect(self.node, f"b{number}", clean=False)
+            self.assertEqual((len(numbers(reader, count)), reader.pending()), (count, []))
+
+
+class RecreationTests(ReaderTest):
+    def test_readers_of_the_only_stream_are_refused_or_served(self):
+        name = "$replay/only/latest/+/#"
+        self.assertEqual(self.connect(self.node, version=4).subscribe(name), 1)
+        self.define("only")
+        self.leave(self.replay(name, "away", clean=False), "away")
+        self.assertEqual(self.node.api("DELETE", "/streams/only").status, 204)
+        self.assertEqual(self.node.api("GET", "/streams").json["items"], [])
+        self.assertEqual(self.node.ctl("backup", "create", self.cluster.directory / "backup").returncode, 0)
+        self.node.restart()
+        self.assertEqual(self.connect(self.node, version=4).subscribe(name), 0x80)
+        reader = self.connect(self.node, "away", clean=False)
+        self.define("only", partitions=2)
+        self.publish("only/a", range(3))
+        messages = []
+        while len(messages) < 3:
+            messages += [message for message in [reader.receive()] if message.payload]
+        self.assertEqual([int(message.payload) for message in messages], [0, 1, 2])
+
+
+class SinkTests(ReaderTest):
+    def start_sink(self, name, **fields):
+        web = Web()
+        web.start()
+        self.addCleanup(web.stop)
+        self.define(name, partitions=4)
+        sink = {"topics": [f"{name}/#"], "http": {"url": web.url}} | fields
+        source = {"from": {"stream": name, "start": "latest"}}
+        self.assertEqual(self.node.api("PUT", f"/sinks/{name}", sink | source).status, 201)
+        self.assertEqual(self.node.api("POST", f"/sinks/{name}/pause").status, 200)
+        self.publish(name + "/{}", range(50))
+        return web, sink
+
+    def sink(self, name):
+        return self.node.api("GET", f"/sinks/{name}").json
+
+    def test_unread_messages_are_in_the_backlog_and_counted_when_from_is_removed(self):
+        _, sink = self.start_sink("edited", partitions=2)
+        self.assertEqual((self.sink("edited")["backlog"], self.backlog("edited", "edited")), (50, 50))
+        self.assertEqual(self.node.api("DELETE", "/sinks/edited").status, 409)
+        self.assertEqual(self.node.api("PUT", "/sinks/edited", sink).status, 200)
+        status = self.sink("edited")
+        self.assertEqual(status["backlog"] + status["dropped"], 50)
+        self.assertEqual(self.readers("edited"), {})
+
+    def test_a_recreated_stream_counts_the_unread_messages_and_is_read_from_its_beginning(self):
+        web, _ = self.start_sink("renewed")
+        self.assertEqual(self.node.api("DELETE", "/streams/renewed").status, 204)
+        self.define("renewed")
+        self.publish("renewed/a", ["new"])
+        self.node.api("POST", "/sinks/renewed/resume")
+        wait_until(lambda: ("renewed/a", "new") in web.messages())
+        self.assertEqual(len(web.messages()) + self.sink("renewed")["dropped"], 51)
+
+
+class ClusterTests(ReaderTest):
+    node_count = 3
+
+    def test_the_readers_of_every_loop_are_listed(self):
+        self.define("spread")
+        for number in range(12):
+            self.connect(self.nodes[number % 3], f"r{number}").subscribe("$stream/spread")
+        status = self.node.api("GET", "/streams/spread").json
+        self.assertEqual((status["readerCount"], status["readersComplete"]), (12, True))
