@@ -16,7 +16,11 @@ final class PostgresConnection {
     /// beyond a limit, and an exception that a trigger raised.
     private static let messageStates = ["21", "22", "23", "44", "54", "P0"]
     private static let configurationStates = ["0A", "28", "3D", "3F", "42"]
+    /// The classes that are about the connection, the transaction (such as a read-only one),
+    /// concurrency, resources, locks, an operator or the server's files. No message causes them.
+    private static let serverStates = ["08", "25", "26", "40", "53", "55", "57", "58", "72", "F0"]
     private static let timeoutState = "57014"
+    private static let outOfMemoryState = "53200"
     /// libpq gives no SQLSTATE for a failed login.
     private static let loginProblems = [
         "password", "authentication", "pg_hba", "does not exist", "permission", "certificate",
@@ -162,8 +166,14 @@ final class PostgresConnection {
         let reason = "PostgreSQL at \(peer) reports SQLSTATE \(state): \(text)"
         let group = String(state.prefix(2))
         if Self.messageStates.contains(group) { return ConnectorFailure(.message, reason) }
+        if state == Self.timeoutState {
+            return ConnectorFailure(.temporary, reason, suspect: .size)
+        }
+        if Self.serverStates.contains(group), state != Self.outOfMemoryState {
+            return ConnectorFailure(.temporary, reason)
+        }
         return ConnectorFailure(
             Self.configurationStates.contains(group) ? .configuration : .temporary, reason,
-            suspect: state == Self.timeoutState ? .size : .content)
+            suspect: .content)
     }
 }

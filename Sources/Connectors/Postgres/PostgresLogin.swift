@@ -13,6 +13,7 @@ struct PostgresLogin {
         "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
     ]
 
+    private let serverName: String?
     private var options: [String: String]
 
     init(
@@ -25,9 +26,10 @@ struct PostgresLogin {
                 "libpq cannot ignore PGSERVICE; remove it from the node's environment")
         }
         let tls = destination.tls
+        serverName = tls?.serverName
         options = [
-            "host": tls?.serverName ?? destination.address.host,
-            "port": String(destination.address.port), "dbname": destination.database,
+            // A standby then fails like a server that is down, and the next one is tried.
+            "target_session_attrs": "read-write", "dbname": destination.database,
             "user": destination.user, "application_name": application, "client_encoding": "UTF8",
             "sslmode": tls == nil ? "disable" : "verify-full", "gssencmode": "disable",
             "passfile": Self.noFile, "sslcrl": Self.noFile, "keepalives_idle": "30",
@@ -51,8 +53,12 @@ struct PostgresLogin {
     }
 
     /// A connection string. Unlike libpq's other forms, it can set an option to nothing.
-    func text(at address: IPAddress) -> String {
-        options.merging(["hostaddr": address.description]) { $1 }.map { name, value in
+    func text(for peer: RemoteAddress, at address: IPAddress) -> String {
+        let server = [
+            "host": serverName ?? peer.host, "hostaddr": address.description,
+            "port": String(peer.port),
+        ]
+        return options.merging(server) { $1 }.map { name, value in
             let escaped = value.unicodeScalars.map { $0 == "'" || $0 == "\\" ? "\\\($0)" : "\($0)" }
             return "\(name)='\(escaped.joined())'"
         }.joined(separator: " ")

@@ -43,6 +43,8 @@ final class PostgresSink: SinkConnector {
     /// The statement for `groupRows` messages, if it has such a form.
     private let groupStatement: String?
     private var connection: PostgresConnection?
+    /// The index of the address that was the primary last. It is tried first.
+    private var primary = 0
     /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
     private var rowsMax = rowLimits.upperBound
 
@@ -95,16 +97,34 @@ final class PostgresSink: SinkConnector {
 
     private func open() throws(ConnectorFailure) -> PostgresConnection {
         if let connection { return connection }
-        let peer = destination.address
         let login = try PostgresLogin(destination, application: name, context.secrets, call)
+        let peers = destination.addresses
+        var failures: [ConnectorFailure] = []
+        for index in Array(primary..<peers.count) + Array(0..<primary) {
+            do {
+                let opened = try connect(to: peers[index], login)
+                connection = opened
+                primary = index
+                return opened
+            } catch {
+                failures.append(error)
+            }
+        }
+        // A refused login says more than a server that is down. No message has been sent, so the
+        // failure has no suspect.
+        let reasons = failures.map(\.reason).joined(separator: "; ")
+        throw failures.first { $0.kind == .configuration } ?? ConnectorFailure(.temporary, reasons)
+    }
+
+    private func connect(to peer: RemoteAddress, _ login: PostgresLogin) throws(ConnectorFailure)
+        -> PostgresConnection
+    {
         let deadline = Deadline(
             destination.timeout, for: "PostgreSQL at \(peer)", context.cancellation)
-        let opened = try deadline.connect(to: peer.host) { address throws(ConnectorFailure) in
+        return try deadline.connect(to: peer.host) { address throws(ConnectorFailure) in
             try PostgresConnection(
-                call, login: login.text(at: address), peer: peer, deadline.renewed)
+                call, login: login.text(for: peer, at: address), peer: peer, deadline.renewed)
         }
-        connection = opened
-        return opened
     }
 
     private func write(

@@ -469,6 +469,42 @@ class PostgresTests(ConnectorTest):
         self.expect(backlog=0, deadLetters=1)
         self.assertEqual(self.database.rows("SELECT payload FROM raw"), [("\\x00ff5c",), ("\\x",)])
 
+    def test_the_sink_finds_the_primary_and_blames_no_message_for_a_standby(self):
+        standby = self.enterContext(contextlib.closing(Postgres()))
+        standby.start()
+        for database in (standby, self.database):
+            database.run("CREATE TABLE moved (v int)")
+        standby.stop()
+        (standby.directory / "data/standby.signal").touch()
+        standby.start()
+        down = self.enterContext(contextlib.closing(Port()))
+        postgres = self.database.login() | {"table": "moved", "columns": {"v": "${payload}"}}
+        self.create(postgres=postgres | {"address": [down.address, standby.address, self.database.address]})
+        self.publish("1")
+        self.expect(backlog=0, delivered=1)
+
+        self.addCleanup(self.database.run, "SELECT pg_reload_conf()")
+        self.addCleanup(self.database.run, "ALTER SYSTEM RESET default_transaction_read_only")
+        self.database.run("ALTER SYSTEM SET default_transaction_read_only = on")
+        self.database.run("SELECT pg_reload_conf()")
+        wait_until(lambda: self.database.run("SHOW transaction_read_only") == "on\n")
+        self.publish("2")
+        self.expect("session is read-only", state="retrying", backlog=1)
+        self.assertNotIn("skip", self.status["lastError"])
+        standby.run("SELECT pg_promote()")
+        self.expect(backlog=0, deadLetters=0)
+        self.assertEqual([one.rows("SELECT v FROM moved") for one in (self.database, standby)], [[(1,)], [(2,)]])
+
+    def test_a_state_of_the_server_blames_no_message(self):
+        self.database.run("CREATE FUNCTION full_disk(text) RETURNS void LANGUAGE plpgsql AS "
+                          "'BEGIN RAISE disk_full; END'")
+        self.create(postgres=self.database.login() | {
+            "address": f"{self.database.address}, {self.database.address}", "statement": "SELECT full_disk(${topic})"})
+        self.publish("1")
+        wait_until(lambda: self.node.api("GET", self.path).json["retried"] > 2)
+        self.expect("53100", backlog=1, deadLetters=0)
+        self.assertNotIn("skip", self.status["lastError"])
+
     def test_a_login_uses_only_the_definition(self):
         self.cluster.write("wrong", "wrong")
         for fields, error in (({"passwordFile": None}, "no password"), ({"tls": True}, "certificate"),

@@ -1,6 +1,9 @@
 /// The `postgres` of a sink.
 package struct PostgresDestination: Sendable {
-    package let address: RemoteAddress
+    /// The servers, of which the sink uses one that accepts writes.
+    package let addresses: [RemoteAddress]
+    /// Whether `address` is a list, which needs `ClusterVersion.definitions`.
+    package let listsAddresses: Bool
     package let database: String
     package let user: String
     package let password: SecretFolder.File?
@@ -17,9 +20,12 @@ package struct PostgresDestination: Sendable {
                 "address", "database", "user", "passwordFile", "tls", "table", "columns",
                 "statement", "progressTable", "timeout", "forEach",
             ])
-        address = try reader.required("address", example: "db.example.org:5432") {
-            text throws(DefinitionError) in try RemoteAddress(text, defaultPort: 5432)
+        let example = "db.example.org:5432"
+        guard let given = reader["address"] else {
+            throw reader.missing("address", example: example)
         }
+        addresses = Array(try reader.list("address", example: example, Self.servers).joined())
+        listsAddresses = given.kind == .array || addresses.count > 1
         database = try reader.required("database", example: "iot", SQLStatement.name)
         user = try reader.required("user", example: "apus", SQLStatement.name)
         password = try reader.file("passwordFile")
@@ -39,12 +45,21 @@ package struct PostgresDestination: Sendable {
             }
         }
     }
+
+    /// Commas separate the servers, as in libpq's connection strings.
+    private static func servers(_ text: String) throws(DefinitionError) -> [RemoteAddress] {
+        var addresses: [RemoteAddress] = []
+        for part in text.split(separator: ",", omittingEmptySubsequences: false) {
+            let address = addresses.isEmpty ? part : part.drop { $0 == " " }
+            addresses.append(try RemoteAddress(String(address), defaultPort: 5432))
+        }
+        return addresses
+    }
 }
 
 extension PostgresDestination: DestinationKind {
     static let field = "postgres"
-    var summary: String { "\(address)/\(database)" }
-    var addresses: [RemoteAddress] { [address] }
+    var summary: String { addresses.map(\.description).joined(separator: ",") + "/\(database)" }
     var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
