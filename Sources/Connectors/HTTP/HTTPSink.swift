@@ -9,11 +9,17 @@ final class HTTPSink: SinkConnector {
     private static let retryAfterSecondsMax = 600
     /// `send` returns after this time, so that the messages so far are acknowledged.
     private static let turnTime = Duration.milliseconds(250)
+    /// How often a single message is sent while it gets status 404: usually, and for `doubtTime`
+    /// after a repetition has succeeded. One of several servers may lack the path for a while.
+    private static let attemptsUsual = 3
+    private static let attemptsInDoubt = 20
+    private static let doubtTime = Duration.seconds(60)
 
     private let destination: HTTPDestination
     private let context: ConnectorContext
     /// Nil after a failure, so that the next attempt reads the secret files again.
     private var client: HTTPSinkClient?
+    private var doubtEnd = Instant.zero
 
     init(_ destination: HTTPDestination, _ context: ConnectorContext) throws(ConnectorFailure) {
         self.destination = destination
@@ -80,7 +86,15 @@ final class HTTPSink: SinkConnector {
     {
         let client = if let client { client } else { try HTTPSinkClient(destination, context) }
         self.client = client
-        let response = try client.send(&request, id: id)
+        let body = request.finish()
+        var response = try client.send(request, body: body, id: id)
+        if response.status == 404, rows.count == 1, destination.hasVaryingTarget {
+            let attempts = Deadline.now < doubtEnd ? Self.attemptsInDoubt : Self.attemptsUsual
+            for _ in 1..<attempts where response.status == 404 {
+                response = try client.send(request, body: body, id: id)
+            }
+            if response.status < 300 { doubtEnd = Deadline.now + Self.doubtTime }
+        }
         var start: String {
             "\(destination.origin) responded with status \(response.status)"
                 + client.excerpt(of: response.body)
@@ -106,14 +120,17 @@ final class HTTPSink: SinkConnector {
         case 300..<400:
             throw ConnectorFailure(
                 .configuration, start + "; redirects are not followed, so correct http.url")
+        // A firewall responds with 403 to content that it dislikes, and a proxy with 502 to a
+        // request that makes its server crash.
         case 401, 403:
             throw ConnectorFailure(
-                .configuration, start + "; check http.tokenFile, basicAuthFile or headersFile")
+                .configuration, start + "; check http.tokenFile, basicAuthFile or headersFile",
+                suspect: response.status == 403 ? .content : nil)
         case 408, 423, 425, 429, 500...:
             let seconds = min(response.retryAfterSeconds, Self.retryAfterSecondsMax)
             throw ConnectorFailure(
                 .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil,
-                suspect: [408: .size, 504: .size, 500: .content][response.status])
+                suspect: [408: .size, 504: .size, 500: .content, 502: .content][response.status])
         default:
             throw ConnectorFailure(.configuration, start + "; check http.url, method and headers")
         }

@@ -48,10 +48,9 @@ struct HTTPSinkClient {
             destination.timeout + .seconds(1), for: destination.origin, context.cancellation)
     }
 
-    func send(_ request: inout HTTPBatch, id: String) throws(ConnectorFailure)
+    func send(_ request: borrowing HTTPBatch, body: [UInt8], id: String) throws(ConnectorFailure)
         -> HTTPExchange.Response
     {
-        let body = request.finish()
         let signature = signer.headers(
             id: id, seconds: Deadline.wallTime.milliseconds / 1_000, body: body)
         var exchange = HTTPExchange(

@@ -1,5 +1,6 @@
 """Destinations that are slow or refuse messages, single dead letters, and the state of a bridge."""
 
+import itertools
 import json
 import time
 import unittest
@@ -34,6 +35,22 @@ class DestinationTests(ConnectorTest):
         self.node.api("POST", self.path + "/resume")
         self.expect(backlog=0, deadLetters=10)
         self.assertEqual([payload for _, payload in web.messages()], NUMBERS[10:])
+
+    def test_a_path_that_is_missing_now_and_then_costs_no_letter(self):
+        statuses = itertools.cycle([404, 200, 404, 404, 404, 404, 200])
+        web = running(self, Web(lambda request: 404 if "gone" in request.path else next(statuses)))
+        self.create(http={"url": web.url + "/${topic}"}, batch={"messages": 1})
+        self.publish(*NUMBERS)
+        self.publish("0", topic="t/gone")
+        self.expect(backlog=0, deadLetters=1, delivered=30)
+        self.assertEqual([payload for _, payload in web.messages()], NUMBERS)
+
+    def test_a_message_that_always_gets_403_or_502_is_named(self):
+        for status in (403, 502):
+            web = running(self, Web(lambda request, status=status: status if b"poison" in request.body else 200))
+            self.backlog(web, ["0", "1", "poison", "2"])
+            self.expect("on t/1 alone", backlog=2, delivered=2, deadLetters=0)
+            self.node.api("DELETE", self.path + "?purge=true")
 
     def test_a_burst_beyond_the_read_ahead_does_not_block_other_devices(self):
         self.assertEqual(self.node.api("PUT", "/streams/all", {"topics": ["t/#"]}).status, 201)
