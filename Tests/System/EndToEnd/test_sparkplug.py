@@ -1,6 +1,8 @@
 """Edge nodes of a Sparkplug library reach a host in sequence, although each of their devices has its own topics."""
 
+import base64
 import collections
+import json
 import unittest
 
 import harness
@@ -46,3 +48,22 @@ class SparkplugTests(unittest.TestCase):
         receive_from_each(2 * DEVICES)
         wrong = [item for item in sequences.items() if item[1] != list(range(1 + 3 * DEVICES))]
         self.assertEqual(len(wrong), 0, f"edge nodes are out of sequence, such as {wrong[:1]}")
+
+    def test_a_metric_without_a_type_is_decoded_as_far_as_its_payload_allows(self):
+        def varint(number):
+            return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+        def metric(alias, value, datatype=0):
+            body = b"\x10" + varint(alias) + (b"\x20" + varint(datatype) if datatype else b"") + value
+            return b"\x12" + varint(len(body)) + body
+
+        minus_five, array = b"\x50" + varint(2**32 - 5), b"\x82\x01\x02\xfb\x07"
+        payload = b"".join([
+            metric(1, minus_five), metric(2, b"\x50" + varint(2**64 - 5)), metric(3, b"\x58" + varint(2**64 - 5)),
+            metric(4, b"\x50\x07"), metric(5, minus_five, 3), metric(5, minus_five), metric(6, minus_five, 7),
+            metric(7, array), metric(7, array, 22), metric(8, array)])
+        node, = self.enterContext(harness.Cluster()).start()
+        decoded = node.api("POST", "/sparkplug", {"payloadBase64": base64.b64encode(payload).decode()}).json["json"]
+        self.assertEqual([(one["value"], one.get("signedValue")) for one in json.loads(decoded)["metrics"]], [
+            (2**32 - 5, -5), (-5, None), (2**64 - 5, -5), (7, None), (-5, None), (-5, None), (2**32 - 5, None),
+            ([-5, 7], None), ([-5, 7], None), ("+wc=", None)])

@@ -9,6 +9,11 @@ import Base
 package enum SparkplugPayload {
     private struct Damaged: Error {}
 
+    private enum Identity: Hashable {
+        case alias(UInt64)
+        case name(ArraySlice<UInt8>)
+    }
+
     /// A larger payload is not decoded, nor one whose templates are nested deeper.
     private static let bytesMax = 2 << 20
     private static let depthMax = 8
@@ -59,20 +64,45 @@ package enum SparkplugPayload {
         name: String, value: String, json: String
     )] {
         guard depth <= depthMax else { throw Damaged() }
-        return try messages(2, of: parent).map { metric in
+        let all = try messages(2, of: parent)
+        // A payload with several values of one metric may state its type only once.
+        var stated: [Identity: Int] = [:]
+        for metric in all {
+            guard let type = metric.number(4), type != 0 else { continue }
+            for identity in identities(of: metric) { stated[identity] = Int(clamping: type) }
+        }
+        return try all.map { metric in
             let name = metric.blocks(1).last
             let alias = metric.number(2)?.description
-            let type = Int(clamping: metric.number(4) ?? 0)
+            let own = Int(clamping: metric.number(4) ?? 0)
+            let type = own != 0 ? own : identities(of: metric).compactMap { stated[$0] }.first ?? 0
             let value = try metric.number(7) == 1 ? "null" : value(of: metric, type, depth: depth)
             let json = JSONText.object([
                 ("name", name.map(text)), ("alias", alias),
                 ("timestamp", metric.number(3)?.description),
                 ("dataType", type == 0 ? nil : types.dropFirst(type).first?.quotedForJSON),
                 ("isHistorical", metric.number(5) == 1 ? "true" : nil), ("value", value),
+                ("signedValue", type == 0 && value != "null" ? signedValue(of: metric) : nil),
                 ("properties", try messages(9, of: metric).last.map(properties)),
             ])
             return (name.map { String(lossy: $0) } ?? alias ?? "", value, json)
         }
+    }
+
+    private static func identities(of metric: ProtobufMessage) -> [Identity] {
+        [metric.number(2).map(Identity.alias), metric.blocks(1).last.map(Identity.name)]
+            .compactMap { $0 }
+    }
+
+    /// An integer without a type is signed or unsigned, as the birth has said. Returns the signed
+    /// reading if it is not the `value`.
+    private static func signedValue(of metric: ProtobufMessage) -> String? {
+        if let bits = metric.number(10) {
+            return UInt32(exactly: bits).flatMap {
+                $0 > Int32.max ? "\(Int32(bitPattern: $0))" : nil
+            }
+        }
+        return metric.number(11).flatMap { $0 > Int64.max ? "\(Int64(bitPattern: $0))" : nil }
     }
 
     private static func value(of metric: ProtobufMessage, _ type: Int, depth: Int) throws -> String
@@ -112,6 +142,12 @@ package enum SparkplugPayload {
     private static func scalar(in message: ProtobufMessage, from first: UInt64, _ type: Int)
         -> String
     {
+        // The first field has 32 bits, so only a negative number can have been extended to 64.
+        if type == 0, let bits = message.number(first),
+            let signed = Int32(exactly: Int64(bitPattern: bits)), signed < 0
+        {
+            return String(signed)
+        }
         for (field, type) in zip(first..., [type < 5 ? type : 0, type < 5 ? type : 0, 9, 10, 11]) {
             if let bits = message.number(field) { return number(bits, type) }
         }
