@@ -13,7 +13,7 @@ class TransferTests(harness.ClusterTest):
 
     @classmethod
     def options(cls):
-        return {"authentication.order": "store,anonymous"}
+        return {"authentication.order": "store,anonymous", "tenants.stamped.StampProperties": "user,clientID,time"}
 
     @classmethod
     def setUpClass(cls):
@@ -35,6 +35,21 @@ class TransferTests(harness.ClusterTest):
             self.ctl(self.node, kind, "import", "-", *arguments, stdin=exported)
         self.assertCountEqual(self.ctl(self.node, kind, "export", *arguments).stdout.split("\n"), exported.split("\n"))
         return exported
+
+    def test_only_the_cluster_administrator_imports_the_stamps_of_retained_messages(self):
+        secret = self.ctl(self.old, "users", "generate", "stamped/ann").stdout.strip()
+        self.connect(self.old, "pump", user="stamped/ann", password=secret).publish("a", "1", retain=True)
+        exported = self.round_trip("retained", "--tenant", "stamped")
+        stamps = json.loads(exported)["userProperties"]
+        self.assertEqual([stamp["value"] for stamp in stamps[:2]], ["ann", "pump"])
+        for key in ({"name": "one", "role": "admin", "tenant": "stamped"}, {"name": "all", "role": "operator"}):
+            item = {"topic": "a", "payload": key["name"], "userProperties": stamps}
+            response = self.node.api("POST", "/import/retained?tenant=stamped", {"retained": [item]},
+                                     key=self.node.api("POST", "/keys", key).json["key"])
+            self.assertEqual(response.status, 200, response)
+            stored, = self.node.api("GET", "/export/retained?tenant=stamped").json["items"]
+            self.assertEqual([stamp["name"] for stamp in stored["userProperties"]], ["apus-time"])
+            self.node.api("DELETE", "/keys/" + key["name"])
 
     def test_users_keep_their_passwords_and_are_no_formulas(self):
         names = ["=1+1", "+49170", "@a,=b", '="x"', "a;=b", "site/dev", "jos\u00e9"]

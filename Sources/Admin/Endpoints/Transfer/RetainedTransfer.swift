@@ -70,7 +70,10 @@ enum RetainedTransfer {
                 }
                 message.retain = true
                 message.publisher = RetainOnlyPublisher.clientID
-                publishes.append(AdminPublish(tenant: tenant, message: message))
+                var publish = AdminPublish(tenant: tenant, message: message)
+                // Any other key could claim that a message is from a user of its choice.
+                publish.keepsStamps = request.caller.role == .admin && request.caller.tenant == nil
+                publishes.append(publish)
             } catch {
                 throw error.about("retained", index)
             }

@@ -122,6 +122,9 @@ package struct AdminPublish: Equatable, Sendable {
     package var message: AdminMessage
     /// Whether the broker itself publishes the message, in which case the topic may begin with `$`.
     package var isSystem = false
+    /// Whether the stamps that the message has are trusted, as in an administrator's import. Such a
+    /// request never leaves its node.
+    package var keepsStamps = false
 
     /// Selects the worker for the request. One worker keeps a publisher's messages in order.
     package var publisherHash: UInt64 {
@@ -258,7 +261,7 @@ extension NodeRequest {
         switch self {
         case .publish(let publish):
             writer.append(text: publish.tenant.text)
-            writer.append(flag: publish.isSystem)
+            writer.append(publish.flags)
             publish.message.encode(into: &writer)
         case .retainedList(let list), .storedSessions(let list), .connectedSessions(let list):
             list.encode(into: &writer)
@@ -346,7 +349,7 @@ extension NodeRequest {
         _ kind: Kind, _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> NodeRequest {
         switch kind {
-        case .publish: .publish(try AdminPublish(bytes, &reader))
+        case .publish: .publish(try AdminPublish(bytes, &reader, mayKeepStamps: true))
         case .retainedList: .retainedList(try AdminList(bytes, &reader))
         case .retainedShow:
             .retainedShow(try reader.tenant(bytes), topic: try reader.bytes16(bytes))
@@ -436,9 +439,17 @@ extension AdminConnectionName {
 }
 
 extension AdminPublish {
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+    /// Bit 0 is `isSystem`, and bit 1 is `keepsStamps`.
+    var flags: UInt8 { (isSystem ? 1 : 0) | (keepsStamps ? 2 : 0) }
+
+    init(_ bytes: RawSpan, _ reader: inout ByteReader, mayKeepStamps: Bool = false)
+        throws(ByteShortage)
+    {
         tenant = try reader.tenant(bytes)
-        isSystem = try reader.flag(bytes)
+        let flags = try reader.readUInt8(bytes)
+        guard flags <= (mayKeepStamps ? 3 : 1) else { throw ByteShortage() }
+        isSystem = flags & 1 != 0
+        keepsStamps = flags & 2 != 0
         message = try AdminMessage(bytes, &reader)
     }
 }

@@ -5,6 +5,10 @@ import Policy
 extension Message {
     private static let stampNames = ["apus-user", "apus-client", "apus-time"].map { Array($0.utf8) }
 
+    static func hasStamps(_ properties: AdminProperties) -> Bool {
+        properties.userProperties.contains { stampNames.contains($0.name) }
+    }
+
     /// Calls `body` with the tenant's stamps in place of any that the publisher has set. `user` is
     /// nil unless a client has published the message. The message must have no record yet.
     @inline(never)

@@ -13,7 +13,7 @@ extension AdminHandler {
             guard worker.admitsDelayed(command, tenant, .admin(ticket)) else { return }
             return worker.store(command, tenant, .admin(ticket))
         }
-        withMessage(publish.message, tenant) { message in
+        withMessage(publish.message, tenant, keepsStamps: publish.keepsStamps) { message in
             worker.publish(&message, .admin(ticket))
         }
     }
@@ -60,8 +60,11 @@ extension AdminHandler {
     }
 
     func withMessage(
-        _ source: AdminMessage, _ tenant: TenantSlot, _ body: (inout Message) -> Void
+        _ source: AdminMessage, _ tenant: TenantSlot, keepsStamps: Bool = false,
+        _ body: (inout Message) -> Void
     ) {
+        let isStamped = keepsStamps && Message.hasStamps(source.properties)
+        let stamps: PropertyStamps = isStamped ? [] : worker.tenants[tenant].pointee.settings.stamps
         var topic = ByteWriter(capacity: source.topic.count + 2)
         topic.append(lengthPrefixed16: source.topic)
         let hash = MessageRecord.publisherHash(
@@ -77,8 +80,7 @@ extension AdminHandler {
                             wallOffset: worker.clock.wallOffset,
                             expirySeconds: source.expirySeconds, tenantName: tenantName,
                             publisher: publisher)
-                        message.withStamps(
-                            worker.tenants[tenant].pointee.settings.stamps, user: nil, body)
+                        message.withStamps(stamps, user: nil, body)
                     }
                 }
             }
