@@ -6,9 +6,9 @@ package enum AdminLimits {
     /// The number of concurrent connections from which a new one replaces an idle one.
     package static let connectionsMax = 256
     /// The connections beyond that while none is idle. Further ones wait in the kernel's accept
-    /// queue.
+    /// queue, which has room for a burst of requests for replies.
     package static let connectionsExcessMax = 32
-    package static let backlog = 256
+    package static let backlog = 4_096
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
     /// cluster's administrators, for metrics, and of all others. Further ones get status 503.
     package static let requestsMax = 64

@@ -15,6 +15,8 @@ struct AdminRequest: Sendable {
     let admin: AdminState
     /// What the audit event of a change will say. `audit.describe` adds to it.
     let audit: AuditNote
+    /// Set for the route that waits for the reply of a device.
+    var waiting: WaitingRequest?
 
     /// Returns the tenant named in the query string. See `tenant(named:)`.
     func tenant() throws(Problem) -> TenantName { try tenant(named: query("tenant")) }

@@ -52,7 +52,7 @@ struct AdminResponder: Sendable {
         let origin = RequestOrigin(connection, request.headers, options)
         // Writing does not count as busy: a client without a key could refuse to read.
         connections.setBusy(true, channel)
-        var response = await route(request, from: origin, client)
+        var response = await route(request, from: origin, client, channel)
         connections.setBusy(false, channel)
         let isRefusal = response.headers[.connection] == "close"
         let persists = !isRefusal && connection.persists(after: request.headers)
@@ -61,6 +61,7 @@ struct AdminResponder: Sendable {
         }
         try await writer.write(
             response: response.head, body: request.method == .head ? ResponseBody() : response.body)
+        connections.responded(channel)
         if isRefusal {
             closeAfterLinger(channel)
         } else if !persists, request.headers[.connection] != "close" {
@@ -79,15 +80,18 @@ struct AdminResponder: Sendable {
         ) { channel.close(promise: nil) }
     }
 
-    private func route(_ request: Request, from origin: RequestOrigin, _ client: AdminClient) async
-        -> Response
-    {
+    private func route(
+        _ request: Request, from origin: RequestOrigin, _ client: AdminClient,
+        _ channel: any Channel
+    ) async -> Response {
         do {
             try checkHeaderSize(request)
             let target = try RequestTarget(request.head.path ?? "")
             // The router would skip empty segments, and so take `/sessions/` for `/sessions`.
             guard !target.segments.contains("") else { throw Problem.pathUnknown }
-            let source = AdminContext.Source(target: target, origin: origin, client: client)
+            let source = AdminContext.Source(
+                target: target, origin: origin, client: client,
+                park: { connections.park(channel, for: $0) })
             return try await router.respond(to: request, context: AdminContext(source: source))
         } catch {
             return Response((error as? Problem ?? .pathUnknown).response)
@@ -96,10 +100,7 @@ struct AdminResponder: Sendable {
 
     /// The HTTP decoder allows more, because it counts a long page cursor with the header fields.
     private func checkHeaderSize(_ request: Request) throws(Problem) {
-        let byteCount = request.headers.reduce(request.head.authority?.utf8.count ?? 0) {
-            $0 + $1.name.rawName.utf8.count + $1.value.utf8.count
-        }
-        guard byteCount > AdminLimits.headerBytesMax else { return }
+        guard request.headerByteCount > AdminLimits.headerBytesMax else { return }
         throw Problem.badRequest(
             "headerTooLarge", "the header fields exceed \(AdminLimits.headerBytesMax) bytes"
         ).endingConnection

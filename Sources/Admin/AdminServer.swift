@@ -59,6 +59,7 @@ package final class AdminServer {
     private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
     private let connections: OpenConnections
+    private let requests: RequestTable
     private let task: Task<Void, Never>
     /// Succeeds when the server has closed its listener and connections.
     private let ended: EventLoopPromise<Void>
@@ -82,6 +83,7 @@ package final class AdminServer {
         let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended
         self.connections = connections
+        requests = state.requests
         let service = Self.service(options, responder, connections, started)
         task = Task {
             do {
@@ -121,6 +123,7 @@ package final class AdminServer {
                 try await responder.respond(request, writer, channel)
             },
             configuration: HTTP1Channel.Configuration(
+                additionalChannelHandlers: [ConnectionWatch(connections)],
                 idleTimeout: .nanoseconds(options.idleTime.nanoseconds),
                 httpDecoderConfiguration: .init(
                     maxHeaderFieldSize: AdminLimits.headBytesMax,
@@ -129,11 +132,10 @@ package final class AdminServer {
         return Server(
             childChannelSetup: ClientChannel(
                 http: channel, options: options, connections: connections),
-            configuration: ServerConfiguration(
-                address: bind, backlog: AdminLimits.backlog,
-                availableConnectionsDelegate: MaximumAvailableConnections(
-                    options.connectionsMax + AdminLimits.connectionsExcessMax, logger: logger)),
+            configuration: ServerConfiguration(address: bind, backlog: AdminLimits.backlog),
             onServerRunning: { channel in
+                try? await channel.pipeline.addHandler(AcceptGate(connections), position: .first)
+                    .get()
                 started.succeed(
                     channel.localAddress.flatMap { address in
                         guard let ip = address.ipAddress, let port = address.port else {
@@ -144,8 +146,16 @@ package final class AdminServer {
             }, eventLoopGroup: group, logger: logger)
     }
 
-    /// Closes the port and every connection to it.
-    package func stop() { Self.end(task, ended, connections) }
+    /// Closes the port and every connection to it. The requests that wait for a reply get a
+    /// response first, on all listeners of the node.
+    package func stop() {
+        requests.replies.stop()
+        let deadline = NIODeadline.now() + .nanoseconds(AdminLimits.stopTime.nanoseconds)
+        while requests.openCount > 0, .now() < deadline {
+            ThreadPause.wait(for: AdminLimits.pollInterval)
+        }
+        Self.end(task, ended, connections)
+    }
 
     private static func end(
         _ task: Task<Void, Never>, _ ended: EventLoopPromise<Void>,

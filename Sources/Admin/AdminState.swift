@@ -20,6 +20,7 @@ package final class AdminState: Sendable {
     let certificates: [TLSContextStore]
     let tenantLabels = TenantLabels()
     let keyUses = KeyUseRecorder()
+    let requests: RequestTable
     private let keys: Guarded<APIKeyTable>
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
@@ -28,8 +29,10 @@ package final class AdminState: Sendable {
 
     package init(
         version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int,
-        process: ProcessControl, certificates: [TLSContextStore] = []
+        process: ProcessControl, certificates: [TLSContextStore] = [],
+        requestLimits: RequestLimits = RequestLimits()
     ) {
+        requests = RequestTable(requestLimits)
         self.certificates = certificates
         self.process = process
         self.version = version
@@ -52,7 +55,7 @@ package final class AdminState: Sendable {
     /// `requestCount` is the number of requests since the start. `openCount` is the number in
     /// flight.
     package var requestCount: Int { counts.withLock { $0.requests } }
-    package var openCount: Int { counts.withLock { $0.slots.openCount } }
+    package var openCount: Int { counts.withLock { $0.slots.openCount } + requests.openCount }
 
     /// The number of idle connections that were closed to make room for new ones.
     package var evictedConnectionCount: Int { counts.withLock { $0.evictedConnections } }
@@ -67,6 +70,12 @@ package final class AdminState: Sendable {
             counts.requests += 1
             return counts.slots.begin(owner)
         }
+    }
+
+    /// Counts a request that waits for a reply. Returns nil if the table has no room for it.
+    func beginWaiting(_ caller: Caller) -> WaitingRequest? {
+        counts.withLock { $0.requests += 1 }
+        return requests.add(caller, bodyBytesMax: bodyBytesMax)
     }
 
     /// Counts more of a request's body. Returns false if there is no room for it.

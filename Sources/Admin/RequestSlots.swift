@@ -8,7 +8,8 @@ import Policy
 ///   shared          everything else                            divided by tenant, or else by key
 /// ```
 /// In a divided pool, an owner gets more only while it holds less than is free. So it can take
-/// half of the pool at most, and the largest owners are refused first. Health checks need no slot.
+/// half of the pool at most, and the largest owners are refused first. Health checks need no slot,
+/// and neither do the requests in the `RequestTable`.
 struct RequestSlots: Sendable {
     enum Pool: Hashable, Sendable {
         case monitoring

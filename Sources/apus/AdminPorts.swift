@@ -36,7 +36,15 @@ final class AdminPorts: NodeService {
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
-            certificates: certificates.contexts)
+            certificates: certificates.contexts,
+            requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)))
+    }
+
+    private static func requestLimits(_ loan: DescriptorLoan) -> RequestLimits {
+        var limits = RequestLimits()
+        limits.descriptorRoom = { loan.room }
+        limits.reportDescriptors = { loan.setCount($0) }
+        return limits
     }
 
     func start() throws(NodeStartError) {

@@ -3,9 +3,17 @@ import NIOCore
 
 /// The connections of one HTTP listener. Shared by threads.
 ///
+/// ```
+///   accepted ──> idle ──first head──> queued ──> busy <──> idle
+///                                                 ↑↓
+///                                               parked
+/// ```
 /// Above `AdminOptions.connectionsMax`, a new connection replaces an idle one, so that a health
-/// check never waits for other clients to leave. A connection is idle unless a request on it is
-/// being handled. The listener stops accepting at `AdminLimits.connectionsExcessMax` more.
+/// check never waits for other clients to leave. The listener stops accepting at
+/// `AdminLimits.connectionsExcessMax` more, or while that many are queued for a task.
+///
+/// Queued and parked connections count towards neither of the first two limits. A connection is
+/// parked while it has an entry in the `RequestTable`, which bounds their number.
 final class OpenConnections: Sendable {
     private struct Entry {
         let channel: any Channel
@@ -13,10 +21,24 @@ final class OpenConnections: Sendable {
         let peer: String
         /// Nil while a request is being handled.
         var idleSince: NIODeadline?
+        var isInputClosed = false
+    }
+
+    private struct Parked {
+        var entry: Entry
+        let request: WaitingRequest
+        var hasResponded = false
     }
 
     private struct State {
+        /// The idle and the busy connections.
         var entries: [ObjectIdentifier: Entry] = [:]
+        var queued: [ObjectIdentifier: Entry] = [:]
+        var parked: [ObjectIdentifier: Parked] = [:]
+        /// The parked connections whose input has ended, oldest first.
+        var halfClosed: [RequestTable.Owner: [ObjectIdentifier]] = [:]
+        /// Set while the listener does not accept.
+        var pausedListener: (any Channel)?
         var nextLogTime = NIODeadline.distantPast
 
         /// Removes the connection that has been idle longest, of the peer with the most idle ones.
@@ -29,6 +51,28 @@ final class OpenConnections: Sendable {
                 $0.value.idleSince ?? .distantFuture < $1.value.idleSince ?? .distantFuture
             }
             return oldest.flatMap { entries.removeValue(forKey: $0.key) }
+        }
+
+        func hasRoom(_ options: AdminOptions) -> Bool {
+            entries.count < options.connectionsMax + AdminLimits.connectionsExcessMax
+                && queued.count < AdminLimits.connectionsExcessMax
+        }
+
+        mutating func unpark(_ key: ObjectIdentifier) -> Parked? {
+            guard let found = parked.removeValue(forKey: key) else { return nil }
+            let owner = found.request.owner
+            if found.entry.isInputClosed { halfClosed[owner]?.removeAll { $0 == key } }
+            if halfClosed[owner]?.isEmpty == true { halfClosed[owner] = nil }
+            return found
+        }
+
+        /// Notes that the input of a parked connection has ended. Returns a request to give up.
+        mutating func addHalfClosed(_ key: ObjectIdentifier, limit: Int) -> WaitingRequest? {
+            guard let owner = parked[key]?.request.owner else { return nil }
+            halfClosed[owner, default: []].append(key)
+            guard (halfClosed[owner]?.count ?? 0) > limit else { return nil }
+            let oldest = halfClosed[owner]?.removeFirst()
+            return oldest.flatMap { parked[$0]?.request }
         }
     }
 
@@ -43,21 +87,111 @@ final class OpenConnections: Sendable {
         admin = state
     }
 
+    /// Whether the listener may accept. If not, it is told to read once it may.
+    func accepts(on listener: any Channel) -> Bool {
+        state.withLock { state in
+            let hasRoom = state.hasRoom(options)
+            state.pausedListener = hasRoom ? nil : listener
+            return hasRoom
+        }
+    }
+
     func add(_ channel: any Channel) {
         let key = ObjectIdentifier(channel)
         let entry = Entry(
             channel: channel, peer: channel.remoteAddress?.ipAddress ?? "", idleSince: .now())
         state.withLock { $0.entries[key] = entry }
-        channel.closeFuture.whenComplete { _ in self.state.withLock { $0.entries[key] = nil } }
+        channel.closeFuture.whenComplete { _ in self.remove(key) }
         evict(above: options.connectionsMax, sparing: key)
+    }
+
+    private func remove(_ key: ObjectIdentifier) {
+        let parked = state.withLock { state in
+            state.entries[key] = nil
+            state.queued[key] = nil
+            return state.unpark(key)
+        }
+        parked?.request.hangUp()
+        resumeAccepting()
+    }
+
+    /// Keeps a connection from being replaced before a task has seen its first request.
+    func headArrived(_ channel: any Channel) {
+        let key = ObjectIdentifier(channel)
+        state.withLock { state in
+            if let entry = state.entries.removeValue(forKey: key) { state.queued[key] = entry }
+        }
+        resumeAccepting()
     }
 
     /// Records that the handling of a request has begun or ended.
     func setBusy(_ isBusy: Bool, _ channel: any Channel) {
         let key = ObjectIdentifier(channel)
-        state.withLock { $0.entries[key]?.idleSince = isBusy ? nil : .now() }
+        state.withLock { state in
+            if isBusy, let entry = state.queued.removeValue(forKey: key) ?? state.unpark(key)?.entry
+            {
+                state.entries[key] = entry
+            }
+            state.entries[key]?.idleSince = isBusy ? nil : .now()
+        }
         // While the listener does not accept, no new connection would make room.
         evict(above: options.connectionsMax + AdminLimits.connectionsExcessMax - 1, sparing: key)
+        resumeAccepting()
+    }
+
+    // MARK: Waiting requests
+
+    /// Exempts a busy connection from the listener's limits, until its next request.
+    func park(_ channel: any Channel, for request: WaitingRequest) {
+        let key = ObjectIdentifier(channel)
+        let gone = state.withLock { state -> WaitingRequest? in
+            guard let entry = state.entries.removeValue(forKey: key) else { return request }
+            state.parked[key] = Parked(entry: entry, request: request)
+            guard entry.isInputClosed else { return nil }
+            return state.addHalfClosed(key, limit: admin.requests.limits.halfClosedMax)
+        }
+        gone?.hangUp()
+        resumeAccepting()
+    }
+
+    func inputClosed(_ channel: any Channel) {
+        let key = ObjectIdentifier(channel)
+        let gone = state.withLock { state -> WaitingRequest? in
+            state.entries[key]?.isInputClosed = true
+            state.queued[key]?.isInputClosed = true
+            guard state.parked[key]?.entry.isInputClosed == false else { return nil }
+            state.parked[key]?.entry.isInputClosed = true
+            return state.addHalfClosed(key, limit: admin.requests.limits.halfClosedMax)
+        }
+        gone?.hangUp()
+    }
+
+    /// Records that a response has been passed to the channel.
+    func responded(_ channel: any Channel) {
+        let key = ObjectIdentifier(channel)
+        guard let request = state.withLock({ $0.parked[key]?.request }) else { return }
+        // The writes come first on the event loop.
+        channel.eventLoop.execute {
+            self.state.withLock { state in
+                if state.parked[key]?.request === request { state.parked[key]?.hasResponded = true }
+            }
+            self.reviewOutput(channel)
+        }
+    }
+
+    /// Releases the memory that is counted for a response, as far as the socket has taken it.
+    func reviewOutput(_ channel: any Channel) {
+        guard let parked = state.withLock({ $0.parked[ObjectIdentifier(channel)] }),
+            parked.hasResponded
+        else { return }
+        parked.request.respond(isWritten: channel.isWritable)
+    }
+
+    // MARK: Making room
+
+    private func resumeAccepting() {
+        let listener = state.withLock { $0.hasRoom(options) ? $0.pausedListener.take() : nil }
+        listener?.read()
     }
 
     private func evict(above limit: Int, sparing key: ObjectIdentifier) {
@@ -81,7 +215,10 @@ final class OpenConnections: Sendable {
     }
 
     func closeAll() {
-        let channels = state.withLock { $0.entries.values.map(\.channel) }
+        let channels = state.withLock { state in
+            state.entries.values.map(\.channel) + state.queued.values.map(\.channel)
+                + state.parked.values.map(\.entry.channel)
+        }
         for channel in channels { channel.close(promise: nil) }
     }
 }

@@ -7,6 +7,8 @@ struct AdminContext: RequestContext {
         let target: RequestTarget
         let origin: RequestOrigin
         let client: AdminClient
+        /// Ties a request that waits for a reply to its connection.
+        let park: @Sendable (WaitingRequest) -> Void
 
         var logger: Logger { .silent }
     }

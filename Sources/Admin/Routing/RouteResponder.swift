@@ -45,11 +45,13 @@ struct RouteResponder: HTTPResponder {
         _ request: Request, _ source: AdminContext.Source, _ caller: Caller, _ audit: AuditNote
     ) async throws(Problem) -> APIResponse {
         let parameters = zip(route.pattern, source.target.segments).filter { $0.0 == nil }.map(\.1)
-        func handle(_ body: [UInt8]) async throws(Problem) -> APIResponse {
+        func handle(_ body: [UInt8], _ waiting: WaitingRequest? = nil) async throws(Problem)
+            -> APIResponse
+        {
             let received = AdminRequest(
                 target: source.target, parameters: parameters, body: body,
                 headers: request.headers, caller: caller, client: source.client, admin: state,
-                audit: audit)
+                audit: audit, waiting: waiting)
             return try await route.handle(SpacedNames(route: route, request: received).resolved())
         }
         if route.isOpen { return try await handle([]) }
@@ -59,16 +61,31 @@ struct RouteResponder: HTTPResponder {
             // The body stays unread.
             throw error.endingConnection
         }
+        if route.path == RequestEndpoint.path {
+            guard let waiting = state.beginWaiting(caller) else { throw Problem.requestTableFull }
+            source.park(waiting)
+            guard waiting.receive(request.headerByteCount) else { throw Problem.requestTableFull }
+            let bytes = try await body(of: request) { part, _ in waiting.receive(part) }
+            return try await handle(bytes, waiting)
+        }
         let owner = RequestSlots.Owner(caller, route)
         guard state.begin(owner) else { throw Problem.busy.endingConnection }
         var counted = 0
         defer { state.end(owner, byteCount: counted) }
-        return try await handle(try await body(of: request, for: owner, counted: &counted))
+        let bytes = try await body(of: request) { _, total in
+            let more = total - AdminLimits.smallBodyBytes - counted
+            guard more > 0 else { return true }
+            guard state.receive(more, for: owner) else { return false }
+            counted += more
+            return true
+        }
+        return try await handle(bytes)
     }
 
-    /// Reads the body. `counted` is the part of it that has been counted against the owner.
+    /// Reads the body. `admit` gets the size of each part and of all so far, and returns whether
+    /// there is room for them.
     private func body(
-        of request: Request, for owner: RequestSlots.Owner, counted: inout Int
+        of request: Request, admit: (_ part: Int, _ total: Int) -> Bool
     ) async throws(Problem) -> [UInt8] {
         let bodyBytesMax = state.bodyBytesMax
         let tooLarge = Problem(
@@ -81,12 +98,8 @@ struct RouteResponder: HTTPResponder {
             for try await part in request.body {
                 let byteCount = bytes.count + part.readableBytes
                 guard byteCount <= bodyBytesMax else { throw tooLarge }
-                let more = byteCount - AdminLimits.smallBodyBytes - counted
-                if more > 0 {
-                    guard state.receive(more, for: owner) else {
-                        throw Problem.busy.endingConnection
-                    }
-                    counted += more
+                guard admit(part.readableBytes, byteCount) else {
+                    throw Problem.busy.endingConnection
                 }
                 bytes += part.readableBytesView
             }
@@ -104,4 +117,10 @@ struct RouteResponder: HTTPResponder {
 extension Request {
     /// The size of the body according to `Content-Length`, or 0.
     var announcedByteCount: Int { headers[.contentLength].flatMap { Int($0) } ?? 0 }
+
+    var headerByteCount: Int {
+        headers.reduce(head.authority?.utf8.count ?? 0) {
+            $0 + $1.name.rawName.utf8.count + $1.value.utf8.count
+        }
+    }
 }

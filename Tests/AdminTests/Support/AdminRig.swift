@@ -18,6 +18,7 @@ final class AdminRig {
 
     init(
         keys: APIKeyTable = APIKeyTable(), bodyBytesMax: Int = 64 << 10,
+        requestLimits: RequestLimits = RequestLimits(),
         change: (inout AdminOptions) -> Void = { _ in },
         node changeNode: (inout NodeOptions) -> Void = { _ in }
     ) throws {
@@ -33,7 +34,7 @@ final class AdminRig {
         node = try Node(options)
         state = AdminState(
             version: "test", startedAtMilliseconds: 1_700_000_000_000, keys: keys,
-            bodyBytesMax: bodyBytesMax, process: process.control)
+            bodyBytesMax: bodyBytesMax, process: process.control, requestLimits: requestLimits)
         var admin = AdminOptions(address: .ip(.v4Loopback, port: 0))
         admin.requestTime = Patience.span
         admin.idleTime = Patience.span

@@ -10,57 +10,67 @@ import Sinks
 /// device may be on any node.
 enum RequestEndpoint {
     static let path = "/api/v1/request"
-    /// A request holds an HTTP connection and a subscription while it waits.
+    /// A request holds an HTTP connection and an entry of the `RequestTable` while it waits.
     static let timeoutSecondsMax = 60.0
     static let routes = [Route("POST", path, role: .operator, scope: .tenant, send)]
 
-    /// Bounds the replies that wait for one request.
-    private static let queueBytes = 16 << 20
     /// Long enough for a device that is online to reply.
     private static let timeoutSecondsDefault = 5.0
 
+    private struct Command {
+        let publish: AdminPublish
+        let seconds: Double
+        let responseTopic, correlation: [UInt8]
+        /// False if the caller has named the response topic.
+        let isGenerated: Bool
+    }
+
     private static func send(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
+        let command = try Self.command(of: request)
+        request.audit.describe("topic \(command.publish.message.topic.text)")
+        guard let waiting = request.waiting else { throw .busy }
+        let registration = try waiting.subscribe(
+            to: command.responseTopic, isGenerated: command.isGenerated,
+            correlation: command.correlation, in: command.publish.tenant, request.client)
+        defer { registration.cancel() }
+        let deadline = try await publish(command, waiting, request.client)
+        let cause: String
+        switch await waiting.outcome(by: deadline, request.client) {
+        case .reply(let message): return response(with: message)
+        case .timedOut: cause = "in \(command.seconds) s"
+        case .callerGone: cause = "before the caller closed its side of the connection"
+        case .nodeStopped: cause = "before the node stopped"
+        }
+        throw Problem(
+            .gatewayTimeout, "noReply",
+            "the message was published, but no reply came on '\(command.responseTopic.text)' "
+                + cause)
+    }
+
+    /// Returns the end of the wait for a reply.
+    private static func publish(
+        _ command: Command, _ waiting: WaitingRequest, _ client: AdminClient
+    ) async throws(Problem) -> NIODeadline {
+        try await waiting.beginPublish()
+        defer { waiting.endPublish(in: command.publish.tenant) }
+        let start = NIODeadline.now()
+        guard start < client.deadline else { throw .requestTableFull }
+        guard try await PublishEndpoint.send(command.publish, client) else {
+            throw Problem(
+                .gatewayTimeout, "noMatchingSubscribers",
+                "no client subscribes to the topic, so none can reply")
+        }
+        return start + .milliseconds(Int64(command.seconds * 1_000))
+    }
+
+    private static func command(of request: AdminRequest) throws(Problem) -> Command {
         var body = try request.decode(PublishBody.self)
         let seconds = body.timeoutSeconds.take() ?? timeoutSecondsDefault
         guard seconds > 0, seconds <= timeoutSecondsMax else {
             throw .member(
                 "timeoutSeconds", "a number above 0, and at most \(Int(timeoutSecondsMax))")
         }
-        let publish = try command(body, request, seconds: seconds)
-        let topic = publish.message.properties.responseTopic?.text ?? ""
-        request.audit.describe("topic \(publish.message.topic.text)")
-        let replies: LocalSubscription
-        do {
-            replies = try await SinkAdministration.run(.sink, on: request.client.adminGateway) {
-                try LocalSubscription([topic], tenant: publish.tenant, queueBytes: queueBytes, $0)
-            }
-        } catch { throw Problem(error) }
-        let timer = request.client.eventLoop.scheduleTask(in: .milliseconds(Int64(seconds * 1_000)))
-        { replies.cancel() }
-        defer {
-            timer.cancel()
-            replies.cancel()
-        }
-        guard try await PublishEndpoint.send(publish, request.client) else {
-            throw Problem(
-                .gatewayTimeout, "noMatchingSubscribers",
-                "no client subscribes to the topic, so none can reply")
-        }
-        guard let reply = await reply(to: publish.message, in: replies) else {
-            throw Problem(
-                .gatewayTimeout, "noReply",
-                "the message was published, but no reply came on '\(topic)' in \(seconds) s")
-        }
-        return .json(
-            QueuedMessageBody(AdminQueuedMessage(message: reply, payloadBytes: reply.payload.count))
-        )
-    }
-
-    private static func command(_ body: PublishBody, _ request: AdminRequest, seconds: Double)
-        throws(Problem)
-        -> AdminPublish
-    {
         var publish = try AdminPublish(body, request)
         guard try BatchEndpoint.key(of: request) == nil else {
             throw .badRequest(
@@ -70,43 +80,32 @@ enum RequestEndpoint {
         guard TopicPrefix(of: publish.message.topic) != .delayed else {
             throw .member("topic", "a topic without $delayed/")
         }
-        let token = Array(String(SecureRandom.uint64(), radix: 36).utf8)
-        let topic = publish.message.properties.responseTopic ?? Array("replies/".utf8) + token
+        let generated = request.admin.requests.replies.generateTopic()
+        let topic = publish.message.properties.responseTopic ?? generated.topic
         guard !topic.isEmpty, topic != publish.message.topic, !ReservedTopics.contains(topic),
             !topic.contains(where: "+#\0".utf8.contains)
         else { throw .member("responseTopic", "another topic, without wildcards") }
+        let correlation = publish.message.properties.correlationData ?? generated.token
         publish.message.properties.responseTopic = topic
-        publish.message.properties.correlationData =
-            publish.message.properties.correlationData ?? token
+        publish.message.properties.correlationData = correlation
         // A device that returns later must not carry out a command that has timed out.
         publish.message.expirySeconds =
             publish.message.expirySeconds ?? UInt32(seconds.rounded(.up))
         if body.qos == nil { publish.message.qos = .atLeastOnce }
-        return publish
+        return Command(
+            publish: publish, seconds: seconds, responseTopic: topic, correlation: correlation,
+            isGenerated: body.responseTopic == nil)
     }
 
-    /// An MQTT 3.x device cannot send Correlation Data, so a reply without any counts too.
-    private static func reply(to command: AdminMessage, in replies: LocalSubscription) async
-        -> AdminMessage?
-    {
-        while true {
-            let messages = await withCheckedContinuation { waiting in
-                replies.next { waiting.resume(returning: $0) }
-            }
-            if messages.isEmpty { return nil }
-            for message in messages {
-                var reply = AdminMessage(topic: message.topic)
-                reply.properties = AdminProperties(encoded: message.properties) ?? AdminProperties()
-                reply.payload = message.payload
-                reply.publisher = message.clientID
-                reply.qos = message.qos
-                reply.publishedAt = message.time.milliseconds
-                if [nil, command.properties.correlationData].contains(
-                    reply.properties.correlationData)
-                {
-                    return reply
-                }
-            }
-        }
+    private static func response(with message: SinkMessage) -> APIResponse {
+        var reply = AdminMessage(topic: message.topic)
+        reply.properties = AdminProperties(encoded: message.properties) ?? AdminProperties()
+        reply.payload = message.payload
+        reply.publisher = message.clientID
+        reply.qos = message.qos
+        reply.publishedAt = message.time.milliseconds
+        return .json(
+            QueuedMessageBody(AdminQueuedMessage(message: reply, payloadBytes: reply.payload.count))
+        )
     }
 }

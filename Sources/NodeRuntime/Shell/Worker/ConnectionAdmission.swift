@@ -19,7 +19,7 @@ struct ConnectionAdmission {
         _ limits: NodeLimits, _ load: NodeLoad, now: Instant
     ) -> EventCause? {
         guard load.accept(limits) else {
-            return limits.acceptedMax == limits.descriptors
+            return limits.acceptedMax >= limits.descriptors - load.lentDescriptors
                 ? EventCause("the node has no file descriptors left for clients; raise ulimit -n")
                 : EventCause("the node has reached its connection limit", "limits.connections")
         }

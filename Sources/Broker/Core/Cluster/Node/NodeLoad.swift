@@ -56,6 +56,7 @@ package final class NodeLoad: Sendable {
         case workersWithCause
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
+        case lentDescriptors
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -70,10 +71,20 @@ package final class NodeLoad: Sendable {
     /// Counts a new connection. Returns false if it exceeds the limit.
     package func accept(_ limits: NodeLimits) -> Bool {
         let before = cells.add(Cell.accepted.rawValue, 1)
-        guard before >= UInt64(limits.acceptedMax) else { return true }
+        let open = before + cells.load(Cell.lentDescriptors.rawValue)
+        guard before >= UInt64(limits.acceptedMax) || open >= UInt64(limits.descriptors) else {
+            return true
+        }
         cells.subtract(Cell.accepted.rawValue, 1)
         return false
     }
+
+    /// Records how many of the clients' descriptors other connections use.
+    package func setLentDescriptors(_ count: Int) {
+        cells.publish(Cell.lentDescriptors.rawValue, UInt64(count))
+    }
+
+    package var lentDescriptors: Int { Int(cells.load(Cell.lentDescriptors.rawValue)) }
 
     package func leave() { cells.subtract(Cell.accepted.rawValue, 1) }
 

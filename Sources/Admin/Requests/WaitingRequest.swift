@@ -1,0 +1,90 @@
+import NIOCore
+import Policy
+import Queues
+import SinkRuntime
+import Sinks
+
+/// One entry of the `RequestTable`, and what its task waits for. The task and the connection both
+/// hold it, and the entry ends with the last of them. Shared by threads.
+final class WaitingRequest: Sendable {
+    /// How the wait for a reply has ended.
+    enum Outcome: Sendable {
+        case reply(SinkMessage)
+        case timedOut
+        case callerGone
+        case nodeStopped
+    }
+
+    /// The owner of the caller's key.
+    let owner: RequestTable.Owner
+    private let id: UInt64
+    private let table: RequestTable
+    private let turn = FirstValue<Result<Void, QueueError>>()
+    private let ending = FirstValue<Outcome>()
+
+    init(_ id: UInt64, of owner: RequestTable.Owner, in table: RequestTable) {
+        self.id = id
+        self.owner = owner
+        self.table = table
+    }
+
+    deinit { table.remove(id) }
+
+    // MARK: The connection
+
+    /// Counts more of the HTTP request. Returns false if there is no room for it.
+    func receive(_ byteCount: Int) -> Bool { table.receive(byteCount, id) }
+
+    /// Ends the wait for a reply. The command is still published.
+    func hangUp() { ending.set(.callerGone) }
+
+    func respond(isWritten: Bool) { table.respond(id, isWritten: isWritten) }
+
+    // MARK: The task
+
+    /// Subscribes to the response topic. The caller cancels the result.
+    func subscribe(
+        to topic: [UInt8], isGenerated: Bool, correlation: [UInt8], in tenant: TenantName,
+        _ client: AdminClient
+    ) throws(Problem) -> ReplyRouter.Registration {
+        guard table.assign(id, to: tenant) else { throw Problem.requestTableFull }
+        let waiter = ReplyRouter.Waiter(
+            topic: topic, correlation: correlation,
+            confirm: { [turn, table] in table.turns.wait(in: tenant) { turn.set(.success(())) } },
+            offer: { [ending, table, id] reply in
+                guard !ending.isSet else { return true }
+                guard table.holdReply(of: reply.byteCount, id) else { return ending.isSet }
+                ending.set(.reply(reply))
+                return true
+            },
+            fail: { [turn, ending] error in
+                turn.set(.failure(error))
+                ending.set(.nodeStopped)
+            })
+        guard
+            let registration = table.replies.add(
+                waiter, isGenerated: isGenerated, in: tenant, on: client.adminGateway)
+        else { throw Problem.requestTableFull }
+        return registration
+    }
+
+    /// Waits until the subscription holds and the tenant may publish another command. That needs no
+    /// timer, because the subscription and the earlier publishes have deadlines.
+    func beginPublish() async throws(Problem) {
+        if case .failure(let error) = await turn.wait() { throw Problem(error) }
+    }
+
+    func endPublish(in tenant: TenantName) { table.turns.end(in: tenant) }
+
+    func outcome(by deadline: NIODeadline, _ client: AdminClient) async -> Outcome {
+        await ending.wait(until: deadline, on: client.eventLoop, fallback: .timedOut)
+    }
+}
+
+extension Problem {
+    static let requestTableFull = Problem(
+        .serviceUnavailable, "busy",
+        "too many requests wait for a reply on this node, and the command was not published; "
+            + "retry later, or use another node"
+    ).retryAfterOneSecond.endingConnection
+}
