@@ -92,6 +92,7 @@ RELEASE = [
     Check("upgrade-test", limit=90, part="released"),
     Check("upgrade-test PATCHED=1", limit=90, part="patched"),
     Check("rehearsal ARGS='--short --sabotage'", limit=30),
+    Check("measure-memory", limit=120),
     Check("packaging-test", limit=120),
     Check("install-test SUITE=trixie", limit=90),
     Check("embedding", limit=90),
