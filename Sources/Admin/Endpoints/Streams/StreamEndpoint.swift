@@ -1,5 +1,6 @@
 import Base
 import JSONCoding
+import MQTT
 import NodeAPI
 import Policy
 import Queues
@@ -8,9 +9,12 @@ import Sinks
 /// Endpoints for the streams of a tenant.
 enum StreamEndpoint {
     private struct Purge: Decodable {
-        let before: JSONValue
+        let before: JSONValue?
+        let filter, cursor: String?
     }
 
+    /// A stream shows this many readers, with the largest lag first.
+    private static let readersMax = 100
     private static let one = "/api/v1/streams/{name}"
     static let routes = [
         Route("GET", "/api/v1/streams", role: .viewer, scope: .tenant, list),
@@ -56,8 +60,18 @@ enum StreamEndpoint {
     private static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let stored = try find(request)
-        return .versioned(
-            json(try await run(request) { $0.status(of: [stored])[0] }), stored.revision)
+        let (status, readers) = try await run(request) {
+            (
+                $0.status(of: [stored])[0],
+                $0.readers(in: stored.record.tenant, of: stored.record.name)
+            )
+        }
+        let shown = readers.items.prefix(readersMax).map { json(reader: $0) }
+        let body = json(status).adding([
+            "readers": .list(shown), "readerCount": .integer(readers.items.count),
+            "readersComplete": .flag(readers.isComplete),
+        ])
+        return .versioned(body, stored.revision)
     }
 
     private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -65,11 +79,13 @@ enum StreamEndpoint {
         try request.requireJSON()
         let tenant = try request.tenant()
         let condition = try request.condition()
+        let existing = request.configurationStore.snapshot.stream(
+            request.parameters[0], in: tenant)?.record
         let record: StoredStream
         do {
             record = try StoredStream(
                 request.parameters[0], in: tenant, number: SecureRandom.uint64() >> 16,
-                json: request.body)
+                json: request.body, partitions: existing?.partitions)
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
@@ -84,23 +100,53 @@ enum StreamEndpoint {
         try request.allowQuery("tenant")
         let record = try find(request).record
         let condition = try request.condition()
-        try await run(request) { try $0.delete(record, if: condition) }
+        try await run(request) {
+            try $0.keepPrefixes(of: record.tenant)
+            try $0.delete(record, if: condition)
+        }
         return .nothing
     }
 
     private static func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let record = try find(request).record
-        let before = try request.decode(Purge.self).before
+        let stored = try find(request)
+        let body = try request.decode(Purge.self)
+        let before = body.before ?? (body.filter == nil ? "" : "now")
         let text = before.text ?? before.integer.map(String.init) ?? ""
         let time = WallTime(moment: text, now: request.wallTime)
         guard time != nil || text == "now" else { throw .member("before", "now, " + momentForms) }
-        try await run(request) { try $0.purge(record, before: time) }
-        return try await show(request)
+        let filter = body.filter.map { Array($0.utf8) }
+        guard filter.map(TopicFilter.isValid) != false else {
+            throw .member("filter", "a topic filter")
+        }
+        guard let start = body.cursor.map(StreamPurge.Place.init) ?? StreamPurge.Place() else {
+            throw .member("cursor", "the cursor of the previous response")
+        }
+        let (outcome, status) = try await run(request) {
+            (
+                try $0.purge(stored.record, before: time, filter: filter, from: start),
+                $0.status(of: [stored])[0]
+            )
+        }
+        let result = json(status).adding([
+            "purged": filter == nil ? nil : .number(outcome.erased),
+            "cursor": outcome.next.map { .text($0.description) },
+        ])
+        return .versioned(result, stored.revision)
     }
 
     static let momentForms =
         "an age such as 15m, a date such as 2026-12-27T09:30:00Z, or milliseconds since 1970"
+
+    private static func json(reader: StreamReaderStatus) -> JSONValue {
+        .fields([
+            "kind": .text(reader.kind.rawValue), "name": .text(reader.name),
+            "filter": .text(reader.filter), "connected": .flag(reader.isConnected),
+            "backlog": reader.backlog.map { .number($0) }, "lag": reader.lag.map { .number($0) },
+            "oldestAt": reader.oldestAt.map { .number($0.milliseconds) },
+            "gap": .flag(reader.hasGap),
+        ])
+    }
 
     private static func json(_ status: StreamStatus) -> JSONValue {
         let record = status.record

@@ -10,7 +10,8 @@ import MQTT
 /// ```
 /// Offsets begin at 1 and are consecutive, except that a recovery leaves a hole. Memory holds the
 /// summary of each segment and the tags of the last two, and nothing for a key. Owned by the
-/// partition's record. All but the tails is replicated, and `InboxMachine+Streams` writes its rows.
+/// partition's record. All but the tails and `TrimmedKeys` is replicated, and
+/// `InboxMachine+Streams` writes its rows.
 final class StreamLog {
     let keyLevel: Int?
     /// Of the last `DefineStreamCommand`.
@@ -33,6 +34,7 @@ final class StreamLog {
     /// What the tenant's account has of `bytes`.
     var chargedBytes = 0
     var tails = StreamTails()
+    private var trimmedKeys = TrimmedKeys()
 
     init(partition id: UnsafeRawBufferPointer) { keyLevel = StreamLayout.keyLevel(ofPartition: id) }
 
@@ -100,6 +102,7 @@ final class StreamLog {
 
     /// Begins a new open segment.
     func seal(continuingAt offset: UInt64) {
+        if open.count > 0 { trimmedKeys.add(openTags, at: open.offsets) }
         if open.count > 0 { sealed.append(open) } else if first == open.first { first = offset }
         tails.sealedTags = offset == open.end ? openTags : []
         open = StreamSegment(first: offset)
@@ -120,6 +123,14 @@ final class StreamLog {
             first = max(first, sealed.first?.first ?? open.first)
             trimmedWall = max(trimmedWall, oldest.wallMax)
         }
+        trimmedKeys.trim(before: first)
+    }
+
+    /// Whether it is certain that no message with this tag was trimmed from this offset on.
+    func hasKeptAll(of tag: UInt32, from offset: UInt64) -> Bool {
+        offset < first && first <= open.first
+            && StreamOffset.recoveries(before: offset) == StreamOffset.recoveries(before: first)
+            && !trimmedKeys.mayHave(tag, in: offset..<first)
     }
 
     func purge(before offset: UInt64, wall: UInt64) {
@@ -128,6 +139,21 @@ final class StreamLog {
         first = min(offset, open.end)
         trimmedWall = max(trimmedWall, min(wall, latest))
     }
+
+    /// Marks a readable message of a sealed segment as erased, and returns the segment's index.
+    func erase(_ offset: UInt64) -> Int? {
+        let index = sealed.indices.partitionPoint { sealed[$0].end > offset }
+        guard offset >= first, index < sealed.count, sealed[index].first <= offset,
+            sealed[index].erase(offset)
+        else { return nil }
+        return index
+    }
+
+    /// The offset after the newest erased message, or 0.
+    var erasedEnd: UInt64 { sealed.reduce(0) { max($0, $1.erasedEnd) } }
+
+    /// The oldest offset whose row is not deleted yet, if the deletion of segments is under way.
+    var deletingAt: UInt64? { trimmed.first.map { max(deletedTo, $0.first) } }
 
     /// The next messages to delete, and their segment if they are its last.
     func takeTrimmed(atMost count: UInt64) -> (offsets: Range<UInt64>, finished: StreamSegment?)? {

@@ -31,13 +31,37 @@ package struct StreamPartitions {
         return records.map { (0..<$0.partitions).map { _ in responses.removeFirst()?.bytes } }
     }
 
-    package func ends() throws(QueueError) -> [UInt64] {
+    package func ends() throws(QueueError) -> [UInt64] { try states().map(\.end) }
+
+    func states() throws(QueueError) -> [PartitionState] {
         try Self.responses(of: [record], channel)[0].map { response throws(QueueError) in
             guard let state = response.flatMap(PartitionState.decode) else {
                 throw QueueError(.refused(.busy))
             }
-            return state.end
+            return state
         }
+    }
+
+    /// Asks only the partitions that the filter needs. See `StreamBounds` for `resolvesOldest`.
+    package func bounds(at start: StreamStart, filter: [UInt8] = [], resolvesOldest: Bool)
+        throws(QueueError) -> StreamBounds
+    {
+        let key = record.layout.onlyKey(of: filter)
+        let needed = key.map { [$0.partition] } ?? Array(0..<record.partitions)
+        let numbers = needed.map { number -> UInt32? in
+            self[number].send(.streamState(self[number].session))
+        }
+        var bounds = StreamBounds(record.layout, at: start)
+        for (number, response) in zip(needed, channel.wait(for: numbers)) {
+            guard let state = response?.bytes.flatMap(PartitionState.decode) else {
+                throw QueueError(.refused(.busy))
+            }
+            bounds.record(state, of: number, resolvesOldest: resolvesOldest)
+        }
+        for (number, check) in bounds.checks(of: needed, tenant: record.tenant.bytes) {
+            bounds.record(try read(check), of: number)
+        }
+        return bounds
     }
 
     package func read(_ read: StreamRead) throws(QueueError) -> StreamPage {
