@@ -109,6 +109,7 @@ enum ConsumerEndpoint {
             "stream": id.stream.map(JSONValue.text), "filter": id.filter.map(JSONValue.text),
             "backlog": consumer.backlog.map(JSONValue.integer),
             "backlogBytes": consumer.backlogBytes.map(JSONValue.integer),
+            "lag": consumer.lag.map(JSONValue.integer),
             "oldestAgeSeconds": consumer.oldestAgeSeconds.map(JSONValue.integer),
             "rate": consumer.rate.map(JSONValue.decimal),
             "deadLetters": consumer.deadLetters.map(JSONValue.integer),

@@ -47,7 +47,7 @@ function state(consumer, context) {
   const { blockedBy, group } = consumer;
   const skip = blockedBy?.sequence !== undefined && row(group === undefined
     ? muted("Declare the group to skip this message.")
-    : button("Skip message", () => askToSkip(group, blockedBy, context), { role: "admin" }));
+    : button("Skip message", () => askToSkip(group, blockedBy, context), { role: "operator" }));
   return [
     blockedBy && notice(blockerTone(blockedBy), withCode(blockedBy.text)),
     skip,

@@ -30,6 +30,7 @@ extension Consumer {
         id.filter = reader.filter
         self.init(id)
         backlog = reader.backlog.map { Int(clamping: $0) }
+        lag = reader.lag.map { Int(clamping: $0) }
         setOldest(reader.oldestAt, now: now)
         progress = Progress(reader.progress, at: instant)
         if let stream, reader.lag != nil {

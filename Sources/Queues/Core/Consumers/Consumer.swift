@@ -42,6 +42,9 @@ package struct Consumer: Sendable {
     package var declaredName: String?
     package var backlog: Int?
     package var backlogBytes: Int?
+    /// All messages after a reader's position, whether they match or not. It may be known although
+    /// the matches are too many to count.
+    package var lag: Int?
     package var oldestAgeSeconds: Int?
     /// Messages per second.
     package private(set) var rate: Double?

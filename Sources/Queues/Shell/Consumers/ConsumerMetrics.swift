@@ -86,7 +86,10 @@ package struct ConsumerMetrics {
         }
         return streams.map { id, readers in
             var stream = Consumer(id)
-            stream.backlog = readers.compactMap(\.backlog).max()
+            let backlogs = readers.filter { $0.blocker?.code != .streamDeleted }.map {
+                $0.backlog ?? $0.lag
+            }
+            stream.backlog = backlogs.contains(nil) ? nil : backlogs.compactMap { $0 }.max()
             stream.oldestAgeSeconds = readers.compactMap { reader in
                 reader.backlog == 0 ? 0 : reader.oldestAgeSeconds
             }.max()
