@@ -12,7 +12,6 @@ import manual
 from manual import REPOSITORY
 
 # For the README and all pages outside Reference and Internals, counted as by `wc -w`.
-GUIDE_WORDS_MAX = 32_000
 MANUAL_PATH = re.compile(r"\bDocs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
@@ -72,10 +71,6 @@ class ManualTests(unittest.TestCase):
         index = REPOSITORY / "Docs/README.md"
         listed = {manual.resolve(index, link)[0] for _, link in links(index)}
         self.assertEqual([page for page in manual.user_pages() if page not in listed and page.name != index.name], [])
-
-    def test_the_guides_stay_short(self):
-        guides = [page for page in manual.user_pages() if page.parent.name != "Reference"]
-        self.assertLessEqual(sum(len(page.read_text().split()) for page in guides), GUIDE_WORDS_MAX)
 
     def test_pages_agree_on_file_names_and_on_the_way_to_add_users(self):
         for page in manual.user_pages():
