@@ -103,6 +103,50 @@ final class StreamTests {
         }
     }
 
+    private func erase(_ offsets: [Int]) -> UInt64? {
+        let items = offsets.map {
+            EraseStreamCommand.Item(
+                offset: UInt64($0), topic: ErasedTopic(Array("d/\($0 % 10)".utf8)))
+        }
+        return NumberResult.decode(host.apply(.eraseStream(EraseStreamCommand(name, items))))?
+            .number
+    }
+
+    private var storedRecords: Int {
+        host.store.values.count { $0.firstRange(of: Array("d/".utf8)) != nil }
+    }
+
+    @Test(
+        "an erased message is in no row, and is a gap only for readers that match it",
+        arguments: [false, true])
+    func erasing(isRebuilt: Bool) throws {
+        define()
+        append(1...200)
+        let erased = Array(stride(from: 3, to: 200, by: 10))
+        #expect(erase(erased + [999]) == 20)
+        #expect(erase(erased) == 0)
+        append(201...202)
+        if isRebuilt {
+            host = host.rebuilt()
+            host.lead()
+        }
+        #expect(state?.messages == 182 && storedRecords == 182 && state?.erasedEnd == 194)
+        let all = try read(.after([0: 1]))
+        #expect(all.map(abs) == (2...202).filter { !erased.contains($0) })
+        #expect(all.contains { $0 < 0 })
+        #expect(try read(.after([0: 1]), "+/4") == Array(stride(from: 4, to: 200, by: 10)))
+    }
+
+    @Test("a purge deletes its rows, also those in a segment that stays")
+    func purgeDeletesRows() {
+        define(bytes: 1 << 20)
+        append(1...100)
+        host.apply(.purgeStream(PurgeStreamCommand(name, before: 41, wall: 0)))
+        host = host.rebuilt()
+        host.lead()
+        #expect(state?.messages == 60 && storedRecords == 60)
+    }
+
     @Test("trimming by size keeps the limit, frees the rows and reports a gap")
     func size() throws {
         define()

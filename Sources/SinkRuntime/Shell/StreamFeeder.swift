@@ -151,6 +151,7 @@ final class StreamFeeder {
             first == cursor
         {
             reader.excuseTrimming(before: bounds.oldestStarts)
+            reader.begin(at: bounds.start, now: run.channel.messageTime)
         }
         return State(
             partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor,

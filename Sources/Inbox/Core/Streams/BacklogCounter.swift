@@ -58,6 +58,7 @@ package struct BacklogCounter {
     ) -> StreamBacklog {
         func isConsecutive(from offset: UInt64) -> Bool {
             StreamOffset.recoveries(before: offset) == StreamOffset.recoveries(before: state.end)
+                && offset >= state.erasedEnd
         }
         var backlog = StreamBacklog()
         guard first.offset < state.end else { return backlog }

@@ -64,6 +64,8 @@ package struct StreamReader {
     private var finished: UInt64 = 0
     /// See `excuseTrimming`.
     private var excused: [UInt64] = []
+    /// Messages that were purged by their topic before this message time are no gap.
+    private var begunAt = WallTime.zero
 
     /// An empty filter matches all topics. Only the partitions that `isOwn` selects are read.
     package init(
@@ -88,6 +90,13 @@ package struct StreamReader {
     /// that go before its first read. They are no gap if they are before the partition's entry in
     /// `ends`. The owner passes an empty list after `excuseTime`.
     package mutating func excuseTrimming(before ends: [UInt64]) { excused = ends }
+
+    /// Records that the reader is new. It has not lost what was purged before, unless it resumes
+    /// at a position.
+    package mutating func begin(at start: StreamStart, now: WallTime) {
+        if case .after = start { return }
+        begunAt = now
+    }
 
     /// Whether one of its partitions has a gap that is yet to be told.
     package var hasGap: Bool { partitions.contains { cursor.gaps & 1 << $0 != 0 } }
@@ -125,7 +134,9 @@ package struct StreamReader {
 
     /// Continues from a stored cursor of the same stream.
     package mutating func rewind(to stored: StreamCursor) {
+        let begunAt = begunAt
         self = StreamReader(stored, tenant: tenant, filter: filter, isOwn: partitions.contains)
+        self.begunAt = begunAt
     }
 
     /// Returns nil at the end of all partitions.
@@ -156,7 +167,8 @@ package struct StreamReader {
             return hasGap
         }
         let bit: UInt64 = 1 << current
-        let isNewGap = page.hasGap && cursor.gaps & bit == 0 && !isExcused(page)
+        let hasLost = page.hasGap && !isExcused(page) || page.erasedAt ?? .zero > begunAt
+        let isNewGap = hasLost && cursor.gaps & bit == 0
         if isNewGap { cursor.gaps |= bit }
         if current < excused.count, !page.items.isEmpty || page.isLast { excused[current] = 0 }
         for (offset, range) in page.items {

@@ -139,6 +139,7 @@ extension StreamReaders {
                 let new = add(replay, session)
             else { continue }
             new.reader.excuseTrimming(before: request.bounds.oldestStarts)
+            new.reader.begin(at: request.bounds.start, now: worker.messageTime)
             new.excusedUntil = worker.now + StreamReader.excuseTime
             if new.reader.hasGap { reportGap(in: new.filter.name, session) }
         }

@@ -63,7 +63,9 @@ extension StreamReaders {
         tail.isReading = false
         guard let page else { return }
         guard offset == tail.offset else { return watch(tail) }
-        guard !page.hasGap, let matches = tail.release(matching: page) else { return wakeAll(tail) }
+        guard !page.hasGap, page.erasedAt == nil, let matches = tail.release(matching: page) else {
+            return wakeAll(tail)
+        }
         watch(tail)
         var readersLeft = Self.handedReadersMax
         var messagesLeft = Self.handedMessagesMax
