@@ -109,7 +109,7 @@ package struct SinkAdministration {
     private func requireEmpty(_ record: StoredConnector) throws(QueueError) {
         let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false
         }
-        guard queues.allSatisfy({ $0.summary != nil }) else { throw QueueError(.refused(.unknown)) }
+        guard queues.allSatisfy({ $0.isBacklogKnown }) else { throw QueueError(.refused(.unknown)) }
         let backlog = queues.dropFirst().reduce(0) { $0 + $1.messages }
         guard backlog + queues[0].messages > 0 else { return }
         throw QueueError(

@@ -5,8 +5,11 @@ import MQTT
 /// Shows the stored positions in streams to operators.
 extension InboxMachine {
     /// The replays of a client. The position of a sink is not one of its subscriptions.
+    ///
+    /// The responses of `ClusterVersion.budgets` have none. A replica that has applied nothing
+    /// since it was loaded does not know the version, and lists them.
     func replaySubscriptions(_ index: Int32) -> [StoredSubscription] {
-        guard let replays = sessions[index].pointee.extras?.replays,
+        guard let replays = sessions[index].pointee.extras?.replays, version != .budgets,
             sessions[index].pointee.role.isClient
         else { return [] }
         return replays.map(\.subscription).sorted { $0.filter.lexicographicallyPrecedes($1.filter) }
